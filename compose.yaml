@@ -3,6 +3,9 @@
 #   export REDLOCK_PASSWORD=secret   # later commands, such as docker compose down, need it too
 #   docker compose up --wait
 #
+# After each start, new locks wait until the nodes have run for a TTL. Only in tests, avoid that with
+# redlock.WithRestartGuard(redlock.GuardOff), or with --restart-guard off for the command.
+#
 # They fail together with this machine. In production run one of them on each of three hosts.
 x-node: &node
   image: redis:8-alpine # valkey/valkey:8-alpine works too, with the user valkey

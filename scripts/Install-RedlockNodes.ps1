@@ -9,7 +9,8 @@ Sets up Memurai nodes for redlock as Windows services, and writes the config of 
 Each node gets the folder %ProgramData%\redlock-node-PORT and a service of the same name. The command's config is
 %ProgramData%\redlock\config.yaml, and you may add settings at its end. Windows restarts a failed node after 5 s,
 and every 30 s if it keeps failing. After a reboot, a node that other machines can reach starts about two minutes late,
-so that its address is ready.
+so that its address is ready. A node has no vote until it has run for a TTL, so the first "redlock run" after the set-up
+waits for up to 20 s.
 
 Running the script again keeps the password, the license and the data, and restarts only nodes whose settings change,
 one at a time. If a folder, service, firewall rule or config is in the way, the script stops before it changes anything.

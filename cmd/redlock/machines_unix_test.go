@@ -78,13 +78,13 @@ func TestRealServersEachTickOfAScheduleRunsOnce(t *testing.T) {
 	for _, hold := range []time.Duration{period / 2, period - 100*time.Millisecond} {
 		t.Run(hold.String(), func(t *testing.T) {
 			t.Parallel()
-			servers := redistest.FreshForTest(t, 3)
+			servers := redistest.ForTest(t, 3)
 			nodes := machines(t, 5, servers)
 			mark := filepath.Join(t.TempDir(), "mark")
 			tick := func() int {
 				return scheduled(t, nodes, "report", "touch '"+mark+"'", stagger, "--ttl", "4s", "--min-hold", hold.String())
 			}
-			require.Equal(t, 1, tick(), "on new nodes")
+			require.Equal(t, 1, tick(), "before any restart")
 			for i, s := range servers {
 				require.NoError(t, s.Kill())
 				require.NoError(t, s.RestartEmpty())

@@ -29,7 +29,7 @@ func TestRealServersAReaderInsideAReaderDoesNotWaitForAWriter(t *testing.T) {
 	t.Parallel()
 	nodes := nodeList(redistest.ForTest(t, 3))
 	i := invocation{env: map[string]string{"REDLOCK_NODES": nodes}}
-	outer := i.read(t, "web1", "1h")
+	outer := i.read(t, "web1", "5m")
 	startWithOutput(t, redlockCommand(nodes, "exit", "run", "--wait", "forever", "db", "--", roletest.Program(), "0"))
 	require.Eventually(t, func() bool {
 		status, _ := under(t, nodes)("run -s db --", roletest.Program())

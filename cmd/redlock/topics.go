@@ -87,15 +87,30 @@ each new connection, so they can change while redlock runs. The old secret stays
 file is missing or half written, or a server refuses the new password. Everything else is read
 once, including the nodes and any password in their URLs.`
 
-const restartsTopic = `A node that has just started may have forgotten locks, so it has no vote for one --ttl (or
---max-ttl). If all nodes started together, redlock waits only for their first 2s, in which each
-redlock run restores its lock. Nothing restores a lock of redlock acquire: to protect it, use
---restart-guard strict, which makes no such exception. For a single server that fails over,
---restart-guard brief waits 2s where the default would fail for a --ttl.
+const restartsTopic = `A node that has just started may have forgotten locks that are still held, and no client can tell
+it from a new one. So it has no vote until it has run for one --ttl, or for --max-ttl if that is
+set. The same applies after a failover that redlock learns of. If the other nodes are a majority,
+you notice nothing. But after a single server or most nodes have started, new locks pause for that
+long.
 
-If a majority of the nodes restarts empty, it forgets which scheduled jobs have finished. With
---restart-guard strict such a job runs once even then, because a node has no vote until it has run
-for --min-hold.`
+run and acquire wait for a pause that they find at their start, if it ends within 65s. That covers
+a TTL of 1m. They say so on stderr, and wait even with -n; the time of --wait counts from the
+pause's end. For a longer pause, or a restart while they wait, they need a --wait that is long
+enough, or they exit with 69.
+
+A scheduled job waits only if the pause ends within a quarter of its --min-hold, because a later
+start could repeat the job. So give it a --min-hold of five times --ttl, or more. Otherwise it may
+exit with 69 in the pause, as may a run with only --exit-held 0. A job waits in silence, except at
+a terminal or with -v.
+
+--restart-guard changes these rules:
+
+    auto    the default, as described above
+    strict  waits only with --wait, or in a job's retries. A node also has no vote until it has run
+            for --min-hold, so a job runs once even if the nodes forget that it has finished.
+    brief   pauses for 2s, in which each redlock run restores its lock. A second client can then
+            get the lock of a run that is paused or cut off, and any lock of redlock acquire.
+    off     never pauses, so any restart can give a lock to a second client. Use it only in tests.`
 
 const jobsTopic = `To run a scheduled job on one machine, give it these three flags on every machine:
 
@@ -105,7 +120,8 @@ const jobsTopic = `To run a scheduled job on one machine, give it these three fl
 even if it has failed. Keep it below the interval between runs. --max-hold stops a job that hangs,
 so make it longer than any normal run; starts during a run are skipped. --exit-held 0 makes a skip
 a success. In an outage, redlock retries for 10s, or until 10s after restarted nodes may vote
-again, but at most for a quarter of --min-hold; -n limits that to 2s.
+again, but at most for a quarter of --min-hold; -n limits the retries to 2s. To outlast a restart
+of a single server, --min-hold must be about five times --ttl. See "redlock help restarts".
 
 Your shell carries out &&, | and > even after a skip, so "-- dump >file" would empty the file. Put
 them inside the job: -- bash -o pipefail -c 'dump | gzip >file'

@@ -17,9 +17,7 @@ spec:
         - name: worker
           image: example.com/worker # with redlock, worker, sh and curl
           # /tmp/active marks the pod that works. Keep it off volumes, so that a restart removes it.
-          # strict: nodes that are replaced together would soon grant locks, although DNS may still give
-          # the holder their old addresses.
-          command: [redlock, run, -v, --restart-guard=strict, --single-child, --wait, forever, worker, --,
+          command: [redlock, run, -v, --single-child, --wait, forever, worker, --,
                     sh, -c, "touch /tmp/active && exec worker"]
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 256Mi}} # fit these to your worker
@@ -29,6 +27,7 @@ spec:
           # password stops before it ends an old pod. The standby is ready too, but has no open port. So
           # if a Service sends traffic to the worker, probe that port instead, and set
           # strategy: {type: Recreate}, because a rolling update would wait for the standby forever.
+          # On nodes that have just started, no pod gets the lock, or becomes ready, for one --ttl (20 s).
           readinessProbe:
             exec: {command: [redlock, ttl, worker]}
             timeoutSeconds: 5

@@ -32,6 +32,7 @@ type acquire struct {
 
 	holders cli.Holders
 	shared  cli.Shared
+	pause   cli.Pause
 }
 
 // AcquireCommand is `redlock acquire`.
@@ -54,13 +55,16 @@ renew and release need only the key and the token.
 With --shared, you hold one key as a reader: together with other readers, but never with a writer,
 which is a client without --shared. Your token renews and releases only your own part.
 
-Exit status: 0 if you have the lock, 75 if somebody else has it, 69 if too few nodes answered.`,
-		Example: `  sh:          lock=$(redlock acquire deploy --ttl 5m) || exit; eval "$lock"
+Nodes that have just started grant no lock for one --ttl. acquire waits for that if --ttl is at
+most 1m, and otherwise needs --wait. See "redlock help restarts".
+
+Exit status: 0 if you have the lock, 75 if somebody else has it, 69 if too few nodes can vote.`,
+		Example: `  sh:          lock=$(redlock acquire deploy --ttl 1m) || exit; eval "$lock"
                result=0; ./deploy.sh || result=$?
                redlock release deploy --token "$REDLOCK_TOKEN" || exit
                [ $result = 0 ] || exit $result
   PowerShell:  $ErrorActionPreference = 'Stop'
-               $lock = redlock acquire deploy --ttl 5m --json | ConvertFrom-Json
+               $lock = redlock acquire deploy --ttl 1m --json | ConvertFrom-Json
                if ($LASTEXITCODE -ne 0) { exit $LASTEXITCODE }
                $result = 1    # deploy.ps1 must exit with its result
                try { .\deploy.ps1; $result = $LASTEXITCODE } catch { Write-Warning $_ }
@@ -100,9 +104,9 @@ permit, which stay the same.
 
 Exit status: 0 if it was renewed; 1 if this token does not hold the key any more; 69 if too few
 nodes answered. In that case the lock lasts at least until the time that was printed last.`,
-		Example: `  sh:          redlock renew deploy --token "$REDLOCK_TOKEN" --ttl 5m || exit
+		Example: `  sh:          redlock renew deploy --token "$REDLOCK_TOKEN" --ttl 1m || exit
   PowerShell:  $ErrorActionPreference = 'Stop'
-               redlock renew deploy --token $lock.token --ttl 5m
+               redlock renew deploy --token $lock.token --ttl 1m
                if ($LASTEXITCODE -ne 0) { exit $LASTEXITCODE }`,
 		ValidArgsFunction: completeKey(a),
 		Args: q.needTTL(func(c *cobra.Command, args []string) error {
@@ -149,7 +153,7 @@ func (q *acquire) acquire() error {
 	if q.owner != "" {
 		opts = append(opts, redlock.Owner(q.owner))
 	}
-	var own []redlock.Option
+	own := []redlock.Option{q.pause.Option(q.tell)}
 	if q.fence {
 		own = append(own, redlock.WithFencing())
 	}
@@ -185,12 +189,16 @@ func (q *acquire) take(
 	ctx context.Context, s cli.Settings, l *redlock.Locker, opts []redlock.AcquireOption,
 ) (*redlock.Lock, error) {
 	if limit := q.wait.Option(); limit != nil {
-		onWait, stop := cli.TellOutages(func(err error) { _, _ = fmt.Fprintln(q.app.Err, cli.ErrorLine(s.Explain(err))) })
+		onWait, stop := cli.TellOutages(&q.pause, func(err error) { q.tell(cli.ErrorLine(s.Explain(err))) })
 		defer stop()
 		return l.AcquireAll(ctx, q.keys, q.ttl, append(opts, limit, onWait)...)
 	}
-	return cli.TryAcquire(ctx, l, q.keys, q.holders, q.ttl, opts...)
+	lock, err := cli.TryAcquire(ctx, l, &q.pause, q.keys, q.holders, q.ttl, opts...)
+	return lock, cli.SuggestWait(err)
 }
+
+// tell prints a line for people. It stays out of the output, which a shell or a JSON parser reads.
+func (q *acquire) tell(line string) { _, _ = fmt.Fprintln(q.app.Err, line) }
 
 func (q *acquire) renew() error {
 	return q.app.WithNodes(func(ctx context.Context, s cli.Settings, l *redlock.Locker) error {

@@ -62,14 +62,15 @@ func (w *Wait) Option() redlock.AcquireOption {
 const patienceWithNodes = 2 * time.Second
 
 // TryAcquire does not wait for a holder, but it has patience with the nodes. A busy
-// machine or network may be slow for a moment.
+// machine or network may be slow for a moment. A wait for l's pause p does not use up that patience.
 func TryAcquire(
-	ctx context.Context, l *redlock.Locker, keys []string, h Holders, ttl time.Duration, opts ...redlock.AcquireOption,
+	ctx context.Context, l *redlock.Locker, p *Pause, keys []string, h Holders, ttl time.Duration,
+	opts ...redlock.AcquireOption,
 ) (*redlock.Lock, error) {
 	for begun := time.Now(); ; {
 		lock, err := l.TryAcquireAll(ctx, keys, ttl, opts...)
 		isOutage := errors.Is(err, redlock.ErrNoQuorum) || MayBeOwnRefusal(l, keys, h, err)
-		if !isOutage || time.Since(begun) > patienceWithNodes {
+		if !isOutage || p.since(begun) > patienceWithNodes {
 			return lock, err
 		}
 		if !clock.Sleep(ctx, 50*time.Millisecond+rand.N(100*time.Millisecond)) {

@@ -102,7 +102,7 @@ func ErrorLine(err error) string {
 	text = strings.ReplaceAll(strings.TrimSpace(text), "\n", "; ")
 	round, _ := errors.AsType[*redlock.QuorumError](err) // only this tells that an outage caused a loss
 	_, hasAdvice := errors.AsType[*outerLockError](err)
-	hasAdvice = hasAdvice || strings.Contains(err.Error(), wire.MayBeData)
+	hasAdvice = hasAdvice || strings.Contains(err.Error(), wire.MayBeData) || IsPause(err)
 	for _, a := range advice {
 		if !hasAdvice && (errors.Is(err, a.class) || round != nil && errors.Is(round, a.class)) {
 			text += " (" + a.text + ")"

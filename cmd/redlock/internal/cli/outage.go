@@ -19,14 +19,15 @@ const (
 
 // TellOutages watches one waiting acquire, which must get the option, until stop is called. It
 // tells why there is no quorum, and when there is one again. Without that, a wrong password would look
-// like a key that is held.
-func TellOutages(tell func(error)) (option redlock.AcquireOption, stop func()) {
+// like a key that is held. It leaves out the pause p, which has been announced.
+func TellOutages(p *Pause, tell func(error)) (option redlock.AcquireOption, stop func()) {
 	var latest atomic.Pointer[error]
 	outage := func() error {
-		if reason := latest.Load(); reason != nil && errors.Is(*reason, redlock.ErrNoQuorum) {
-			return *reason
+		reason := latest.Load()
+		if reason == nil || !errors.Is(*reason, redlock.ErrNoQuorum) || p.IsOn() && IsPause(*reason) {
+			return nil
 		}
-		return nil
+		return *reason
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var watching sync.WaitGroup

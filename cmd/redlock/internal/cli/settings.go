@@ -33,8 +33,8 @@ func (f *nodeFlags) Register(root *cobra.Command) {
 	flags.DurationVar(&f.given.NodeTimeout, "node-timeout", 0,
 		fmt.Sprintf("how long to wait for a node's answer (default %v)", config.DefaultNodeTimeout))
 	flags.DurationVar(&f.given.MaxTTL, "max-ttl", 0, "the longest ttl that anybody uses on these nodes, if ttls differ")
-	flags.StringVar(&f.given.Guard, "restart-guard", "", "what to do with nodes that may have lost keys in a "+
-		"restart: `mode` auto, strict, brief or off (default auto)")
+	flags.StringVar(&f.given.Guard, "restart-guard", "", "how to treat nodes that have just started: "+
+		"`mode` auto, strict, brief, or off for tests (default auto)")
 	registerTLS(flags, &f.given.TLS)
 }
 

@@ -13,7 +13,7 @@ import (
 // inOurWords replaces the library's words by those of the command: flags stand for options.
 var inOurWords = strings.NewReplacer(append([]string{
 	"WithNodeTimeout", "--node-timeout", "WithMaxTTL", "--max-ttl", "WithKeyPrefix", "--prefix",
-	"WithRestartGuard", "--restart-guard",
+	"redlock.WithRestartGuard redlock.GuardOff", "--restart-guard off", "WithRestartGuard", "--restart-guard",
 	"GuardAuto", "--restart-guard auto", "GuardStrict", "--restart-guard strict", "GuardOff", "--restart-guard off",
 	"GuardBrief", "--restart-guard brief",
 	"MaxHold", "--max-hold", "MinHold", "--min-hold", "WithOwner", "--owner", "WithWait", "--wait", "WithTLS", "TLS",

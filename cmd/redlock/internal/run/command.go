@@ -31,6 +31,7 @@ type run struct {
 
 	messages *printer                            // for people
 	attempt  atomic.Pointer[redlock.AttemptInfo] // the last one
+	pause    cli.Pause
 
 	detached  bool // none of the standard streams was a terminal at the start
 	granted   time.Time
@@ -61,6 +62,11 @@ type run struct {
 // Command is `redlock run`.
 func Command(a *cli.App) *cobra.Command {
 	r := &run{app: a}
+	return r.cobraCommand()
+}
+
+// cobraCommand returns the command whose flags fill in r.
+func (r *run) cobraCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "run [flags] KEY… -- command args…",
 		Short:   short,
@@ -72,7 +78,7 @@ func Command(a *cli.App) *cobra.Command {
 	flags := c.Flags()
 	flags.DurationVar(&r.ttl, "ttl", defaultTTL, "how long the lock lasts without a renewal, at least 1s")
 	flags.VarP(&r.wait, "wait", "w", "how long to wait for the lock: a `time`, or forever; also --timeout")
-	flags.BoolVarP(&r.nonblock, "nonblock", "n", false, "do not wait for the lock (the default)")
+	flags.BoolVarP(&r.nonblock, "nonblock", "n", false, "do not wait for a holder (the default)")
 	flags.BoolVarP(&r.exclusive, "exclusive", "x", false, "keep out readers and other exclusive holders (the default); also -e")
 	flags.BoolVarP(&r.exclusive, "e", "e", false, "") // pflag has one letter for each flag, and flock has two
 	flags.Lookup("e").Hidden = true

@@ -9,7 +9,9 @@ const (
 
 With several keys, the lock covers all of them or none. "redlock help jobs" explains --min-hold,
 --holders and --shared, and "redlock help signals" how the command is started and stopped. In
-PowerShell, write '--' in quotes, or it splits an argument such as -p:Mode=Release.`
+PowerShell, write '--' in quotes, or it splits an argument such as -p:Mode=Release.
+
+If the nodes have just started, run first waits for up to one --ttl. See "redlock help restarts".`
 
 	examples = `  sh:          redlock run --wait 30s deploy -- sh -c './build && ./install'
                redlock run --exit-held 0 --min-hold 5m --max-hold 1h nightly -- ./report.sh --all

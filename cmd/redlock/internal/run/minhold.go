@@ -48,7 +48,7 @@ func (r *run) tryThroughOutage(ctx context.Context, begun time.Time) (*redlock.L
 		if isLate {
 			options = append(options, redlock.MinHold(max(time.Millisecond, time.Until(r.keptUntil))))
 		}
-		return cli.TryAcquire(ctx, r.locker, r.keys, r.holders, r.ttl, options...)
+		return cli.TryAcquire(ctx, r.locker, &r.pause, r.keys, r.holders, r.ttl, options...)
 	}
 	call := jobretry.Call{IsOutage: func(err error) bool { return cli.MayBeOwnRefusal(r.locker, r.keys, r.holders, err) }}
 	if isLate {

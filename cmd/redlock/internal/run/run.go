@@ -39,7 +39,7 @@ func (r *run) execute() error {
 	if err := child.Find(r.command[0]); err != nil { // another machine may have it, so leave it the key
 		return cli.Exit(child.NotStartedStatus(err), r.withHint(err))
 	}
-	var options []redlock.Option
+	options := []redlock.Option{r.pause.Option(r.tellPause)}
 	if r.fence {
 		options = append(options, redlock.WithFencing())
 	}
@@ -103,11 +103,12 @@ func (r *run) acquire(signals <-chan os.Signal) (*redlock.Lock, error) {
 
 func (r *run) ask(ctx context.Context) (*redlock.Lock, error) {
 	if r.wait.Option() == nil {
-		return r.try(ctx)
+		lock, err := r.try(ctx)
+		return lock, r.explainPause(err)
 	}
 	options := r.options()
 	if !r.verbose && !r.app.Asks { // or showWaiting tells
-		onWait, stop := cli.TellOutages(func(err error) { r.tell("%w", r.nodes.Explain(err)) })
+		onWait, stop := cli.TellOutages(&r.pause, func(err error) { r.tell("%w", r.nodes.Explain(err)) })
 		defer stop()
 		options = append(options, onWait)
 	}

@@ -24,6 +24,28 @@ func (r *run) tell(format string, args ...any) {
 	r.messages.print(cli.ErrorLine(fmt.Errorf(format, args...)))
 }
 
+// tellPause prints why the run waits for nodes that have just started. A scheduled job waits in silence unless somebody
+// watches it, because cron mails any output. If the job then gets no lock, its error gives the reason.
+func (r *run) tellPause(line string) {
+	if r.minHold == 0 || r.verbose || r.app.Asks {
+		r.messages.print(line)
+	}
+}
+
+// explainPause adds to an error why a run without --wait has not outlasted a pause. It does not suggest --wait for a
+// scheduled job, which would then run on every machine.
+func (r *run) explainPause(err error) error {
+	switch {
+	case r.minHold == 0:
+		return cli.SuggestWait(err)
+	case r.retries || !cli.IsPause(err): // the library explains the end of its retries
+		return err
+	case r.scheduled:
+		return fmt.Errorf("%w; with --exit-held 0, a job waits for that pause only if its --min-hold is five times as long", err)
+	}
+	return fmt.Errorf("%w; a job waits for that pause only within a quarter of its hold", err)
+}
+
 // errBadExeFormat is the error of Windows for a file that is not a program. No other system uses its number.
 const errBadExeFormat = syscall.Errno(193)
 

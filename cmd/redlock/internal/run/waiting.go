@@ -87,6 +87,9 @@ func (r *run) obstacle(ctx context.Context) obstacle {
 			return found
 		}
 	}
+	if r.pause.IsOn() { // tellPause has given the details
+		return obstacle{key: r.keys[0], state: "the nodes have no vote yet"}
+	}
 	if err := r.lastOutage(); err != nil { // nodes that have just restarted answer, but have no vote
 		return obstacle{key: r.keys[0], state: outage, cause: err}
 	}

@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/seam"
+)
+
+// Pause is the time in which nodes that have just started grant no locks, as far as a Locker has announced it. The zero
+// value knows of no pause. It is safe for concurrent use.
+type Pause struct {
+	end atomic.Pointer[time.Time]
+}
+
+// Option returns the option by which a Locker announces a pause to p. tell then gets the line for people.
+func (p *Pause) Option(tell func(line string)) redlock.Option {
+	return seam.OnPause(func(left time.Duration) {
+		p.end.Store(new(time.Now().Add(left)))
+		tell(Words(fmt.Sprintf("redlock: new locks must wait %v, until Redis has run for one --ttl (or --max-ttl): it has just "+
+			"started or failed over, and may have forgotten locks that are still held; only in tests, avoid this with "+
+			"--restart-guard off", left.Round(time.Second))))
+	}).(redlock.Option)
+}
+
+// IsOn reports whether the pause lasts. That includes one more second, in which the latest attempt may still be from the pause.
+func (p *Pause) IsOn() bool {
+	end := p.end.Load()
+	return end != nil && time.Since(*end) < time.Second
+}
+
+// since returns the time since begun, or since the end of the pause if that lies in between.
+func (p *Pause) since(begun time.Time) time.Duration {
+	if end := p.end.Load(); end != nil && end.After(begun) && time.Since(*end) >= 0 {
+		return time.Since(*end)
+	}
+	return time.Since(begun)
+}
+
+// IsPause reports whether an acquire has failed only because the nodes are too young to vote. The library tells that
+// only in words.
+func IsPause(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "pause of the restart guard ends by itself")
+}
+
+// SuggestWait adds to the error of an acquire without --wait that this flag would outlast a pause. Other errors stay as they are.
+func SuggestWait(err error) error {
+	if IsPause(err) {
+		return fmt.Errorf("%w; --wait forever waits for its end", err)
+	}
+	return err
+}

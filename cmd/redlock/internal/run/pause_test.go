@@ -1,0 +1,101 @@
+package run
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/test/world"
+)
+
+// firstRun is what a run has come to on a server that started together with it.
+type firstRun struct {
+	took        time.Duration
+	said, error string
+}
+
+// runOnNewServer acquires with these flags in virtual time. meanwhile may be nil, or plan what else happens.
+func runOnNewServer(t *testing.T, flags string, meanwhile func(*run, *world.World)) (got firstRun) {
+	var out strings.Builder
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		r := &run{app: &cli.App{}, keys: []string{"job"}, messages: newPrinter(&out)}
+		defer r.messages.close()
+		c := r.cobraCommand()
+		require.NoError(t, c.ParseFlags(strings.Fields(flags)))
+		require.NoError(t, r.settings(c.Flags().Changed))
+		w.Nodes[0].RestartEmpty()
+		r.locker = w.OpenDefault(r.pause.Option(r.tellPause), redlock.WithTrace(r.trace()))
+		if meanwhile != nil {
+			meanwhile(r, w)
+		}
+		begun := time.Now()
+		_, err := r.acquire(nil)
+		got.took, got.error = time.Since(begun), cli.ErrorLine(err)
+	})
+	got.said = out.String()
+	return got
+}
+
+const pauseLine = `^redlock: new locks must wait 2\ds, .* --restart-guard off\n`
+
+func TestARunWaitsForANewServerAndOnlyAJobDoesSoInSilence(t *testing.T) {
+	for flags, said := range map[string]string{
+		"":                             pauseLine + "$",
+		"-n":                           pauseLine + "$",
+		"--wait 100ms":                 pauseLine + "$",
+		"--wait forever":               pauseLine + "$",
+		"--max-hold 20s":               pauseLine + "$",
+		"-v --wait 1m":                 pauseLine + "redlock: job: waiting; the nodes have no vote yet\n$",
+		"-E 0 --min-hold 100s":         "^$",
+		"-n --min-hold 5m":             "^$",
+		"--wait forever --min-hold 5s": "^$",
+		"-v --min-hold 5m":             pauseLine + "$",
+	} {
+		got := runOnNewServer(t, flags, nil)
+		assert.Empty(t, got.error, flags)
+		assert.Regexp(t, said, got.said, flags)
+		assert.InDelta(t, 21, got.took.Seconds(), 2, flags)
+	}
+}
+
+func TestAJobTellsOfAPauseAtATerminal(t *testing.T) {
+	got := runOnNewServer(t, "--min-hold 5m", func(r *run, _ *world.World) { r.app.Asks = true })
+	assert.Regexp(t, pauseLine+"$", got.said)
+}
+
+func TestARunThatCannotOutlastAPauseSaysWhy(t *testing.T) {
+	for flags, end := range map[string]string{
+		"--ttl 5m":           "; --wait forever waits for its end",
+		"--ttl 5m --wait 1s": " (allow more with --wait)",
+		"-E 0":               "only if its --min-hold is five times as long",
+		"--min-hold 30s":     "; no more retries: a job waits for that pause only within a quarter of its hold",
+		"-n --min-hold 30s":  "; a job waits for that pause only within a quarter of its hold",
+	} {
+		got := runOnNewServer(t, flags, nil)
+		assert.Empty(t, got.said, flags)
+		assert.Contains(t, got.error, "ends by itself; only in tests, avoid this with --restart-guard off)", flags)
+		assert.True(t, strings.HasSuffix(got.error, end), "%s: %s", flags, got.error)
+	}
+}
+
+func TestAPauseDoesNotUseUpThePatienceWithASlowNode(t *testing.T) {
+	pause := runOnNewServer(t, "", nil).took
+	got := runOnNewServer(t, "", func(_ *run, w *world.World) {
+		time.AfterFunc(pause-100*time.Millisecond, w.Nodes[0].Hang)
+		time.AfterFunc(pause+time.Second, w.Nodes[0].Resume)
+	})
+	assert.Empty(t, got.error)
+}
+
+func TestAStandbyThatSeesItsOnlyServerRestartIsOfferedBriefWithItsPrice(t *testing.T) {
+	got := runOnNewServer(t, "--wait forever", func(_ *run, w *world.World) {
+		time.AfterFunc(10*time.Second, w.Nodes[0].RestartEmpty)
+	})
+	assert.Empty(t, got.error)
+	assert.Regexp(t, `ends by itself; --restart-guard brief shortens it to 2s, but .* can get a rival\); still trying\n`, got.said)
+}
