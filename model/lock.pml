@@ -4,7 +4,8 @@
  *
  * All countdowns share one tick. A TTL is TTL ticks; the drift allowance is one.
  * RESTARTS limits the restarts of single nodes, POWER_CUT adds one of all nodes together, and
- * HAND_OVER adds Resume.
+ * HAND_OVER adds Resume. No holder needs to restore its key, except with BRIEF, which puts the
+ * power cut under GuardBrief.
  * Each switch LEFT_OUT_… leaves out one safeguard. `model/check` runs them all.
  */
 
@@ -63,7 +64,7 @@ typedef NodeState {
 	byte token;
 	byte life;    /* ticks until the key expires; a fast clock may take one off */
 	byte guard;   /* ticks for which acquire votes are withheld */
-	byte young;   /* 1 in the two seconds after a power cut */
+	byte young;   /* with BRIEF: 1 in the two seconds after a power cut */
 	byte vote[2]; /* for each client */
 };
 NodeState node[NODES];
@@ -325,7 +326,7 @@ inline serve(c) {
 	same()
 }
 
-/* Commands do not survive a power cut, and only holders send new ones to a young node. */
+/* BRIEF assumes that commands do not survive a power cut. Only holders send new ones to a young node. */
 #define MAY_SET(c) (client[c].validity > 0 || client[c].round == CONFIRM && !node[n].young)
 
 /* An acquire arrives after its round, or a healing command is late. Neither is a vote. */
@@ -445,7 +446,7 @@ active [NODES] proctype Nodes() {
 		printf("node %d restarts without its keys\n", n + 1);
 		same()
 	}
-#ifdef POWER_CUT
+#ifdef BRIEF
 	:: d_step { /* The two seconds end. That a holder reaches the node by then is an assumption. */
 		node[n].young ->
 #ifndef LEFT_OUT_RESTORE
@@ -461,7 +462,6 @@ active [NODES] proctype Nodes() {
 }
 
 #ifdef POWER_CUT
-/* Nodes that start together look like a new deployment, so they count without the guard window. */
 active proctype Power() {
 	do
 	:: d_step {
@@ -469,8 +469,12 @@ active proctype Power() {
 		cut = true;
 		for (i : 0 .. NODES - 1) {
 			restart(i);
+#ifdef BRIEF
 			node[i].guard = 0;
 			node[i].young = true
+#else
+			node[i].guard = WINDOW
+#endif
 		}
 		i = 0;
 		printf("all nodes restart together, without their keys\n");

@@ -4,7 +4,8 @@
  * because a writer cannot tell the readers' marker from any other token.
  *
  * RESTART adds the restart of one node, POWER_CUT one of all nodes together, and FORCE adds
- * `release --force`. TOGETHER stops the search when both readers hold the lock.
+ * `release --force`. BRIEF puts the power cut under GuardBrief. TOGETHER stops the search when both
+ * readers hold the lock.
  * Each switch LEFT_OUT_… leaves out one safeguard. `model/check` runs them all.
  */
 
@@ -30,7 +31,7 @@ typedef NodeState {
 	byte reader[2]; /* the set: ticks until each reader expires, or 0 if it is not a member */
 	byte former;    /* 1 if the set has readers whose attempt or lock is over */
 	byte guard;     /* ticks for which acquire votes are withheld */
-	byte young;     /* 1 in the two seconds after a power cut */
+	byte young;     /* with BRIEF: 1 in the two seconds after a power cut */
 	byte vote[3];   /* 1 if the node has granted the client's present round */
 };
 NodeState node[NODES];
@@ -372,7 +373,7 @@ active [NODES] proctype Nodes() {
 		same()
 	}
 #endif
-#ifdef POWER_CUT
+#ifdef BRIEF
 	:: d_step { /* The two seconds end. That each holder reaches the node by then is an assumption. */
 		node[n].young ->
 		restore(0);
@@ -418,12 +419,16 @@ active proctype Events() {
 		same()
 	}
 #ifdef POWER_CUT
-	:: d_step { /* Nodes that start together count without the guard window. */
+	:: d_step {
 		!struck ->
 		struck = true;
 		for (i : 0 .. NODES - 1) {
 			restart(i);
+#ifdef BRIEF
 			node[i].young = true
+#else
+			node[i].guard = WINDOW
+#endif
 		}
 		i = 0;
 		printf("all nodes restart together, without their keys\n");
