@@ -20,9 +20,10 @@ func (p plan) timeout() time.Duration {
 const probeMax = 2 * time.Second
 
 const (
-	grace       = 2 * time.Second        // for holders to restore their keys on nodes that started together
-	uptimeGrain = 2 * time.Second        // a locker may date a start this much too late
-	glance      = 500 * time.Millisecond // how often a holder looks at its time of day
+	grace        = 2 * time.Second        // the pause of GuardBrief, in which holders must restore their keys
+	uptimeGrain  = 2 * time.Second        // a locker may date a start this much too late
+	glance       = 500 * time.Millisecond // how often a holder looks at its time of day
+	longestPause = 65 * time.Second       // after Open, no call waits for young nodes any longer
 )
 
 // largestTTL is the longest TTL that any locker asks for.
@@ -33,6 +34,14 @@ func (p plan) longestHold() time.Duration { return 2 * p.ttl }
 
 // window is how long the restart guard withholds votes, by the locker's clock.
 func (p plan) window() time.Duration { return p.largestTTL()*102/100 + 4*time.Millisecond }
+
+// pause is how long after a start of all nodes a locker may still withhold their votes, by its clock.
+func (p plan) pause() time.Duration {
+	if p.brief {
+		return grace
+	}
+	return p.window() + uptimeGrain
+}
 
 // clientTimeout is how long a client of the Redis library waits for an answer.
 func (p plan) clientTimeout() time.Duration { return max(1, time.Duration(p.lazy)) * p.timeout() }
@@ -63,28 +72,5 @@ func (p plan) longest() time.Duration {
 	return time.Duration(p.operations) * (20*max(p.ttl, p.longTTL) + 10*time.Second)
 }
 
-// forgets reports whether a node may lose its data in a restart. With GuardAuto a single node may
-// not, because a new Locker always takes it for a new deployment.
-func (p plan) forgets(node int) bool {
-	if p.unguarded {
-		return node >= p.nodes-p.forgetful
-	}
-	return p.strict || p.nodes > 1
-}
-
-// spaced reports whether any two nodes must start at different times. GuardAuto takes nodes that
-// start together for a new deployment. A power cut needs GuardStrict.
-func (p plan) spaced() bool { return !p.strict && !p.unguarded }
-
-// gap is the shortest time between two such starts:
-//
-//	3 s or 5 s         the guard tells them apart, with or without server_time_usec
-//	4 client timeouts  the answers of both nodes may take so long, each behind a dial
-//	2 % of the window  the clocks of two nodes may differ by so much
-func (p plan) gap() time.Duration {
-	grain := 5 * time.Second
-	if p.modern {
-		grain = 3 * time.Second
-	}
-	return grain + 4*p.clientTimeout() + p.window()*2/100
-}
+// forgets reports whether a node may lose its data in a restart.
+func (p plan) forgets(node int) bool { return !p.unguarded || node >= p.nodes-p.forgetful }

@@ -31,6 +31,17 @@ func (p *plan) guardBriefly(rng *rand.Rand) {
 	p.oftenAlone(rng)
 }
 
+// eitherGuard returns prepare, which may be nil, with GuardBrief for half of the seeds. Under GuardBrief a restore races
+// with the rivals. By default, no rival may get the key however the restore ends.
+func eitherGuard(prepare func(*plan, *rand.Rand)) func(*plan, *rand.Rand) {
+	return func(p *plan, rng *rand.Rand) {
+		p.brief = chance(stream(p.seed, "guard"), 0.5)
+		if prepare != nil {
+			prepare(p, rng)
+		}
+	}
+}
+
 // oftenAlone gives half of the quiet plans a single node.
 func (p *plan) oftenAlone(rng *rand.Rand) {
 	if chance(rng, 0.5) {
@@ -39,8 +50,8 @@ func (p *plan) oftenAlone(rng *rand.Rand) {
 	}
 }
 
-// restartQuorum restarts a quorum or all of the nodes without their keys, so far apart that it need not look like
-// a common restart. Most of them load data first. It returns when the last one takes commands.
+// restartQuorum restarts a quorum or all of the nodes without their keys, together or seconds apart.
+// Most of them load data first. It returns when the last one takes commands.
 func (e *episode) restartQuorum() {
 	var ready time.Time
 	for _, i := range e.rng.Perm(e.plan.nodes)[:choose(e.rng, e.plan.nodes, e.check.quorum)] {

@@ -32,7 +32,7 @@ func (c *calls) bounded(who, what string, bound time.Duration, call func()) {
 func (c *calls) acquiring(l *locker, who, what string, bound, wait, ends time.Duration, call func()) {
 	begin := time.Now()
 	took := c.measure(who, what, call)
-	c.judge(who, what, took, min(bound+c.check.graceLeft(l, begin, wait), ends))
+	c.judge(who, what, took, min(bound+c.check.pauseLeft(l, begin, wait), ends))
 }
 
 func (c *calls) measure(who, what string, call func()) time.Duration {

@@ -35,7 +35,7 @@ const (
 
 	FreeIsGranted Rule = "FreeIsGranted" // without faults, a free key or permit is granted at once, or in time after a start
 	KeysOutlast   Rule = "KeysOutlast"   // … a quorum keeps the keys of a lock for as long as it is valid
-	NoVoteNoKey   Rule = "NoVoteNoKey"   // … only holders set keys on a node in the grace period after its restart
+	NoVoteNoKey   Rule = "NoVoteNoKey"   // … only holders set keys on a node while it has no vote after its restart
 	MinHoldLasts  Rule = "MinHoldLasts"  // … a released key is not granted before the end of its MinHold
 
 	TickRuns      Rule = "TickRuns"      // with a minority at fault, each tick of a schedule runs
@@ -84,7 +84,7 @@ type checker struct {
 	mu         sync.Mutex
 	operations map[string]*operation
 	holders    map[string][]*operation // by key: granted, and not known to have ended
-	overlooked []*operation            // holders that may get a rival because of a documented limit
+	overlooked []*operation            // holders that may get a rival under GuardBrief
 	stored     map[string]int          // by token: how many nodes have granted it
 	early      map[string]string       // by token: who still held the key when a quorum had granted it
 	holdings   map[string][]holding    // by token
@@ -96,6 +96,7 @@ type checker struct {
 	hands      map[string]*handOvers // by waiting list, for the line of the finale
 	reserved   map[string]time.Time  // by key: the end of its MinHold
 	started    time.Time             // the latest start of a node
+	opened     map[int]time.Time     // by client: when it made its present Locker
 	met        map[int]time.Time     // by client: when it last greeted a node whose grace counts from then
 	firstRuns  map[int]map[int]int   // by client and node: the node's restarts when the present Locker first greeted it
 	violations []Violation
@@ -110,7 +111,7 @@ func newChecker(p plan, log *eventLog) *checker {
 		stored: make(map[string]int), early: make(map[string]string),
 		holdings: make(map[string][]holding), excused: make(map[string]bool), closed: make(map[string]bool),
 		mistakes: make(mistakes), hands: make(map[string]*handOvers), met: make(map[int]time.Time), reserved: make(map[string]time.Time),
-		firstRuns: make(map[int]map[int]int),
+		firstRuns: make(map[int]map[int]int), opened: make(map[int]time.Time),
 	}
 }
 

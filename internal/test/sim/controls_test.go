@@ -82,10 +82,10 @@ var basicControls = []control{
 		"return ttl + 2*s.Allowance(ttl)",
 		"return ttl",
 	}}},
-	{name: "all young is fresh", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
+	{name: "young nodes vote after 2 s", rule: OneHolder, mutations: []mutation{{
 		"internal/lock/guard/age.go",
-		"if m.Runs > 0 && n.isBefore(&m) {",
-		"if m.Runs > 0 && now.Ago(m.Started) > time.Hour {",
+		"if s.Brief && !n.loading {",
+		"if !n.loading {",
 	}}},
 	{name: "guard behind a client that hides its connections", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"internal/lock/nodeset/node.go",

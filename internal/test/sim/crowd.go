@@ -180,9 +180,7 @@ func (e *episode) failMinority(holders []*operation) {
 	}
 	w := &weather{world: e.world, rng: stream(e.plan.seed, "minority")}
 	for _, i := range weakest[:min(len(weakest), e.plan.nodes-e.check.quorum)] {
-		f := choose(e.rng, w.hang(i), w.crash(i, false, true), w.crash(i, true, true))
-		f.starts = false // beside old nodes, a minority may start together
-		w.bring(f, forever)
+		w.bring(choose(e.rng, w.hang(i), w.crash(i, false, true), w.crash(i, true, true)), forever)
 	}
 	time.Sleep(stretched(e.ttl, -maxLag) + e.plan.timeout())
 	for _, o := range holders {

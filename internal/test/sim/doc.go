@@ -30,10 +30,10 @@
 //	power cut            all nodes restart under a live holder, with rivals and calls in flight
 //	busy power cuts      they do so again and again among actors
 //	slow vote            … while the deciding vote for a renewal is on its way
-//	absent holder        … while the holder is cut off, so that it restores too late
+//	absent holder        … while the holder is cut off, so that it restores late or never
 //	stale snapshots      … and come back with the token of a former holder
 //	rolling restart      the nodes restart one by one, as in the first part
-//	new deployment       new processes ask nodes that have just started
+//	first start          new processes wait for nodes that have just started
 //	corrected clocks     the clock of the holder, or of some nodes, runs 8 % fast or slow
 //	paused machine       the holder's machine stands still with its clock
 //	competing resumes    two lockers resume one token, and other resumptions are cancelled
@@ -59,6 +59,9 @@
 //	hidden restart       … and restart behind proxies that keep the connections
 //	full socket          all nodes crash and restart while the holder's releases fill its sockets (fullsocket.go)
 //	stopped holder       the holder stands still through a restart and a rival's lock, and releases as it wakes
+//
+// Half of the seeds play these episodes under GuardBrief, where a restore races with the rivals: both kinds of power
+// cuts, stale snapshots, readiness probe, hidden restart, full socket and stopped holder.
 //
 // In "faulty gate" and "refused writes" a node may also be full, load its data or have dead tokens under the keys
 // (refusal.go).
@@ -98,12 +101,13 @@
 //   - One locker has a wrong list of nodes. Two lockers may hold a key only if their lists have
 //     quorums without a common node.
 //   - A quorum loses its fence numbers. Then the next fence need not be larger.
-//   - A readiness probe hides restarted nodes. Then a new Locker may get a key before its holder is told.
+//   - Under GuardBrief, a holder is cut off or stopped, or a readiness probe hides restarted nodes. Then a new
+//     Locker may get a key before its holder is told.
 //   - Clients are wrapped, so their connections cannot be reset. Then a late command may lock a free key,
 //     or shorten a lock that was resumed with KeepToken.
 //
-// Among random faults no two nodes restart at about the same time under GuardAuto, because a holder
-// may be cut off then and unable to restore its keys. Common restarts are left to the episodes.
+// Under GuardAuto and GuardStrict no restart excuses two holders. Among random faults any nodes may restart without
+// their data at any time, also the only one, or all of them together.
 //
 // # Same seed, same run
 //

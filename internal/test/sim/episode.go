@@ -38,16 +38,16 @@ type plot struct {
 }
 
 var plots = []plot{
-	{"power cut", 6, nil, (*episode).powerCut},
-	{"busy power cuts", 1, (*plan).bustle, (*episode).busyPowerCuts},
+	{"power cut", 6, eitherGuard(nil), (*episode).powerCut},
+	{"busy power cuts", 1, eitherGuard((*plan).bustle), (*episode).busyPowerCuts},
 	{"slow vote", 1, nil, (*episode).slowVote},
-	{"absent holder", 2, (*plan).holdLong, (*episode).absentHolder},
+	{"absent holder", 3, (*plan).holdLong, (*episode).absentHolder},
 	{"rolling restart", 1, (*plan).roll, func(e *episode) { e.maintain(e.calls) }},
-	{"new deployment", 1, (*plan).deploy, (*episode).newDeployment},
+	{"first start", 1, func(p *plan, _ *rand.Rand) { p.young = true }, (*episode).firstStart},
 	{"corrected clocks", 2, (*plan).correctClocks, (*episode).correctedClocks},
 	{"paused machine", 3, nil, (*episode).pausedMachine},
 	{"competing resumes", 3, nil, (*episode).competingResumes},
-	{"stale snapshots", 2, func(p *plan, _ *rand.Rand) { p.permits = 1 }, (*episode).staleSnapshots},
+	{"stale snapshots", 2, eitherGuard(func(p *plan, _ *rand.Rand) { p.permits = 1 }), (*episode).staleSnapshots},
 	{"schedule", 5, (*plan).schedule, (*episode).schedule},
 	{"leaders", 4, (*plan).scatter, (*episode).leaders},
 	{"crowd", 3, (*plan).gather, (*episode).crowd},
@@ -66,11 +66,11 @@ var extraPlots = []plot{
 	{"refused writes", 20, (*plan).refusedWrites, (*episode).refusedWrites},
 	{"refused keys", 60, (*plan).wrapClients, (*episode).refusedKeys},
 	{"late command", 60, func(p *plan, _ *rand.Rand) { p.ttl, p.permits = 10*time.Minute, 1 }, (*episode).lateCommand},
-	{"readiness probe", 60, (*plan).oftenAlone, (*episode).readinessProbe},
+	{"readiness probe", 60, eitherGuard((*plan).oftenAlone), (*episode).readinessProbe},
 	{"no name server", 60, (*plan).ownSockets, (*episode).noNameServer},
-	{"hidden restart", 40, (*plan).ownSockets, (*episode).hiddenRestart},
-	{"full socket", 60, (*plan).smallSockets, (*episode).fullSocket},
-	{"stopped holder", 100, (*plan).onePermit, (*episode).stoppedHolder},
+	{"hidden restart", 40, eitherGuard((*plan).ownSockets), (*episode).hiddenRestart},
+	{"full socket", 60, eitherGuard((*plan).smallSockets), (*episode).fullSocket},
+	{"stopped holder", 100, eitherGuard((*plan).onePermit), (*episode).stoppedHolder},
 }
 
 // drawPlots draws the plot of a seed and its extra plots, unless part names one of them.
@@ -194,6 +194,14 @@ func (e *episode) restartProcess(l *locker) {
 	time.Sleep(time.Millisecond)
 	l.reopen()
 	time.Sleep(time.Microsecond)
+}
+
+// intrude makes a new process ask once for the keys of o. It does not wait for the call, which may last for the guard window.
+func (e *episode) intrude(o *operation) {
+	e.extras.Go(func() {
+		e.restartProcess(e.newcomer)
+		e.try(e.newcomer, o.asked, e.ttl)
+	})
 }
 
 // contend makes a locker ask for the keys of these locks until the episode is over. The newcomer

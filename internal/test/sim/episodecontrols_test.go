@@ -1,6 +1,6 @@
 package sim
 
-// episodeControls break the rules for common restarts, lost time and handing over.
+// episodeControls break the rules for restarts of all nodes, lost time and handing over.
 var episodeControls = []control{
 	{name: "holders do not restore", rule: OneHolder, episode: "power cut", mutations: []mutation{{
 		"internal/lock/lease/restore.go",
@@ -9,7 +9,7 @@ var episodeControls = []control{
 	}}},
 	{name: "no time to restore", rule: OneHolder, episode: "power cut", mutations: []mutation{{
 		"internal/lock/guard/age.go",
-		"max(n.opens.Ago(now), Grace-now.Ago(n.ready))",
+		"min(left, Grace-now.Ago(n.ready))",
 		"0",
 	}}},
 	{name: "a restored key has no allowance", rule: KeysOutlast, episode: "power cut", mutations: []mutation{{
@@ -71,13 +71,13 @@ var episodeControls = []control{
 	}}},
 	{name: "a repeated release ignores a gap", rule: ResultIsTrue, episode: "stopped holder", mutations: []mutation{{
 		"internal/lock/lease/release.go",
-		"l.hasGapOn(i, mustDecide):",
-		"l.hasGapOn(i, mustDecide) && !p.owes:",
+		"l.hasGapOn(i):",
+		"l.hasGapOn(i) && !p.owes:",
 	}}},
 	{name: "a release counts a token that was restored late", rule: ResultIsTrue, episode: "stopped holder", mutations: []mutation{{
 		"internal/lock/lease/release.go",
-		"return p.found == inTime ||",
-		"return true ||",
+		"return !l.isGap(i, p.found)",
+		"return true",
 	}}},
 	{name: "GuardStrict cuts MinHold short", rule: MinHoldLasts, episode: "absent holder", mutations: []mutation{{
 		"internal/lock/guard/age.go",
@@ -101,10 +101,25 @@ var episodeControls = []control{
 	}}},
 	{name: "GuardBrief excuses a late restore", rule: LossIsTold, episode: "brief absence", mutations: []mutation{{
 		"internal/lock/lease/gap.go",
-		"id.Replaced, g.Brief:",
-		"id.Replaced:",
+		"return g.Brief || ",
+		"return ",
 	}}},
-	{name: "calls do not wait for a new deployment", rule: FreeIsGranted, episode: "new deployment", mutations: []mutation{{
+	{name: "a new Locker trusts young nodes after 2 s", rule: OneHolder, episode: "absent holder", mutations: []mutation{{
+		"internal/lock/guard/age.go",
+		"if s.Brief && !n.loading {",
+		"if (s.Brief || !s.Strict && n.Runs == 1) && !n.loading {",
+	}}},
+	{name: "a new Locker does not wait", rule: FreeIsGranted, episode: "first start", mutations: []mutation{{
+		"pause.go",
+		"return q.rank <= mostPausing",
+		"return false",
+	}}},
+	{name: "calls wait after every restart", rule: CallsReturn, episode: "absent holder", mutations: []mutation{{
+		"pause.go",
+		"l.nodes.Now(), l.cfg.isAdapter)",
+		"l.nodes.Now(), true)",
+	}}},
+	{name: "GuardBrief does not wait", rule: FreeIsGranted, episode: "brief restarts", mutations: []mutation{{
 		"attempt.go",
 		"return l.nodes.AwaitVoters(ctx, r, c, f.Reasons)",
 		"return false, nil",

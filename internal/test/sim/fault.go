@@ -11,7 +11,6 @@ import (
 type fault struct {
 	text       string
 	begin, end func() // end is nil if the fault takes no time
-	starts     bool   // a node starts when it ends
 }
 
 // weather makes faults come and go until clearUp.
@@ -22,7 +21,6 @@ type weather struct {
 	mu     sync.Mutex
 	clear  bool
 	active []*fault
-	starts time.Time // the latest start of a node, perhaps in the future
 }
 
 // run begins faults at random moments.
@@ -76,10 +74,6 @@ func (w *weather) bring(f *fault, lasts time.Duration) bool {
 		f.begin()
 		return true
 	}
-	if f.starts && w.plan.spaced() {
-		lasts = max(lasts, time.Until(w.starts.Add(w.plan.gap())))
-		w.starts = time.Now().Add(lasts)
-	}
 	w.log.add("weather", "%s for %v", f.text, lasts)
 	f.begin()
 	w.active = append(w.active, f)
@@ -100,16 +94,11 @@ func (w *weather) end(f *fault) {
 	}
 }
 
-// clearUp ends all faults for good. It waits for nodes that must not start together.
+// clearUp ends all faults for good.
 func (w *weather) clearUp() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.clear = true
-	if w.plan.spaced() {
-		w.mu.Unlock()
-		time.Sleep(time.Until(w.starts) + time.Nanosecond)
-		w.mu.Lock()
-	}
 	w.log.add("weather", "clears up")
 	for _, f := range w.active {
 		f.end()
@@ -129,6 +118,9 @@ func (w *weather) draw() *fault {
 		return w.hang(node)
 	case 2, 3:
 		silent, memory := chance(w.rng, 0.3), chance(w.rng, 0.3)
+		if w.plan.blackouts && chance(w.rng, 0.5) {
+			return w.blackout(silent, memory)
+		}
 		return w.crash(node, silent, memory || !w.plan.forgets(node))
 	case 4:
 		return w.slow(fmt.Sprintf("node %d", node), anyone, node)
@@ -191,7 +183,24 @@ func (w *weather) crash(i int, silent, memory bool) *fault {
 		text += ", loses its data,"
 	}
 	n := w.nodes[i]
-	return &fault{text: text, starts: true, begin: func() { n.crash(silent) }, end: func() { w.restart(i, memory) }}
+	return &fault{text: text, begin: func() { n.crash(silent) }, end: func() { w.restart(i, memory) }}
+}
+
+// blackout crashes all nodes, and starts them together.
+func (w *weather) blackout(silent, memory bool) *fault {
+	return &fault{
+		text: fmt.Sprintf("all nodes crash (with their machines: %v, keeping their data: %v)", silent, memory),
+		begin: func() {
+			for _, n := range w.nodes {
+				n.crash(silent)
+			}
+		},
+		end: func() {
+			for i := range w.nodes {
+				w.restart(i, memory || !w.plan.forgets(i))
+			}
+		},
+	}
 }
 
 // restart brings a node back. Without the restart guard, its lost keys count as an operator's

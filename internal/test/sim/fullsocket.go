@@ -70,7 +70,7 @@ func (p *plan) smallSockets(rng *rand.Rand) {
 }
 
 // fullSocket crashes all machines under a holder, whose releases then fill its sockets, before or in their stall. The holder
-// must go on dialing, and restore the lock that it has kept before a new process gets its key.
+// must go on dialing, and restore the lock that it has kept within the grace period.
 func (e *episode) fullSocket() {
 	kept := e.hold("plain", 2*e.ttl)
 	if kept == nil {
@@ -93,8 +93,7 @@ func (e *episode) fullSocket() {
 	}
 	time.Sleep(upTo(e.rng, time.Second))
 	e.startAll(func(*node) {})
-	e.restartProcess(e.newcomer)
-	e.try(e.newcomer, kept.asked, e.ttl)
-	time.Sleep(grace)
+	e.intrude(kept)
+	time.Sleep(2 * grace)
 	e.backed(kept, e.holder)
 }

@@ -36,11 +36,12 @@ func (c *checker) starts() {
 func (c *checker) opens(client int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.opened[client] = time.Now()
 	c.firstRuns[client] = make(map[int]int)
 }
 
-// greets notes a greeting. The grace counts from it if the node may have loaded data, or if the Locker has met a former
-// run of the node. c.mu and n.mu are held.
+// greets notes a greeting. Under GuardBrief the grace counts from it if the node may have loaded data, or if the Locker has
+// met a former run of the node. c.mu and n.mu are held.
 func (c *checker) greets(client int, n *node) {
 	runs := c.firstRuns[client]
 	if _, ok := runs[n.id]; !ok {
@@ -51,10 +52,10 @@ func (c *checker) greets(client int, n *node) {
 	}
 }
 
-// graceLeft returns how much longer than usual a call from begin on may take while a node is young. It
-// waits if the votes of a common start are due within the grace period, and its wait limit then
-// begins anew. The guard counts no time that the machine has slept.
-func (c *checker) graceLeft(l *locker, begin time.Time, wait time.Duration) time.Duration {
+// pauseLeft returns how much longer than usual a call from begin on may take while a node is young. By default only
+// the calls of a new Locker wait, and their wait limit then begins anew. Under GuardBrief all calls wait for the grace
+// period. The guard counts no time that the machine has slept.
+func (c *checker) pauseLeft(l *locker, begin time.Time, wait time.Duration) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.plan.strict || c.plan.unguarded {
@@ -63,6 +64,10 @@ func (c *checker) graceLeft(l *locker, begin time.Time, wait time.Duration) time
 	slept := stretched(l.machine.missed(), c.plan.lag())
 	started := c.started.Add(uptimeGrain + slept)
 	young := started.Add(stretched(c.plan.window(), c.plan.lag())).Sub(begin)
+	if !c.plan.brief {
+		limit := c.opened[l.id].Add(stretched(longestPause, c.plan.lag()) + slept)
+		return max(0, min(young, limit.Sub(begin)))
+	}
 	if met := c.met[l.id].Add(slept); met.After(started) { // the node may have been loading or hidden until then
 		started = met
 	}
@@ -78,12 +83,23 @@ func (c *checker) reserves(o *operation, end time.Time) {
 	}
 }
 
-// overlooks allows a second holder beside o, which is about to meet a documented limit.
+// overlooks allows a second holder beside o under GuardBrief, because o is about to miss the grace period after a
+// restart. The other guards have no such excuse.
 func (c *checker) overlooks(o *operation) {
+	if !c.plan.brief {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.unlist(o)
 	c.overlooked = append(c.overlooked, o)
+}
+
+// stops notes that the process of o stands still from now on.
+func (c *checker) stops(o *operation) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	o.stopped = true
 }
 
 // overtakes notes the grant of o for each overlooked holder of its keys that has not begun to release. c.mu is held.

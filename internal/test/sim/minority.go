@@ -53,7 +53,5 @@ func (w *weather) drawFor(node int) *fault {
 	case 4:
 		return w.block(fmt.Sprintf("client %d from %s", client, name), client, node)
 	}
-	f := w.crash(node, chance(w.rng, 0.3), chance(w.rng, 0.2))
-	f.starts = false // beside old nodes, a minority may start together
-	return f
+	return w.crash(node, chance(w.rng, 0.3), chance(w.rng, 0.2))
 }

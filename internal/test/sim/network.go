@@ -73,8 +73,8 @@ func (e *episode) shortenAndHandOn(o *operation) {
 }
 
 // readinessProbe restarts all nodes under a live holder, and hides them for their first seconds. The holder may lose
-// its lock, but it must be told before a rival that knew the former run gets the key. A new Locker may get the key
-// sooner, which is a documented limit.
+// its lock, but it must be told before a rival that knew the former run gets the key. Under GuardBrief a new Locker may
+// get the key sooner, which is a documented limit.
 func (e *episode) readinessProbe() {
 	o := e.hold("plain", 2*e.ttl, choose(e.rng, nil, []redlock.AcquireOption{redlock.AutoRenew()})...)
 	if o == nil {
@@ -98,8 +98,7 @@ func (e *episode) readinessProbe() {
 	time.Sleep(time.Until(reachable))
 	if isRivalNew {
 		e.check.overlooks(o)
-		e.restartProcess(e.newcomer)
-		e.try(e.newcomer, o.asked, e.ttl)
+		e.intrude(o)
 	}
 	time.Sleep(2*grace + 2*e.plan.clientTimeout())
 	e.backed(o, e.holder)

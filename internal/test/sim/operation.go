@@ -27,6 +27,7 @@ type operation struct {
 	patience time.Duration // after which all nodes have answered a renewal, or are not counted
 	receipts [maxNodes]receipt
 	surplus  bool   // mistakes of operators made it a second holder
+	stopped  bool   // its process stands still, so nothing can tell it of a loss
 	rival    string // the operation that got its key before its release, because of a restart; "" for none
 
 	// The actor's own.
@@ -46,8 +47,10 @@ func (o *operation) wasOffered(token string) bool { return slices.Contains(o.off
 // excludes reports whether the two must not hold a key together.
 func (o *operation) excludes(other *operation) bool { return !o.reads || !other.reads }
 
-// isOver reports whether the lock was released, or the holder knows that it is lost.
-func (o *operation) isOver() bool { return !o.released.IsZero() || isDone(o.lock) }
+// isOver reports whether the lock was released, or the holder knows that it is lost, or will know as it wakes.
+func (o *operation) isOver() bool {
+	return !o.released.IsZero() || isDone(o.lock) || o.stopped && o.lock.Validity() <= 0
+}
 
 // locker returns the name of the Locker that was called.
 func (o *operation) locker() string {

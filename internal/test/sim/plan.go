@@ -62,8 +62,9 @@ type plan struct {
 	odds        odds
 	calm        time.Duration // mean time between faults; 0: there are none
 
-	hidden  bool // the clients hide their settings, so the library cannot see their connections
-	service bool // the run begins with rolling maintenance
+	hidden    bool // the clients hide their settings, so the library cannot see their connections
+	service   bool // the run begins with rolling maintenance
+	blackouts bool // half of the crashes hit all nodes
 
 	sendBuffer int // the bytes after which a socket without replies is full; 0: a write never blocks
 
@@ -167,6 +168,7 @@ func newPlan(seed uint64) plan {
 		p.sendBuffer = choose(stream(seed, "buffers"), 0, 0, 0, 0, 512)
 	}
 	p.maintain(stream(seed, "service"))
+	p.blackouts = chance(stream(seed, "blackouts"), 0.3)
 	p.err(stream(seed, "operators"))
 	p.share(stream(seed, "permits"))
 	p.read(stream(seed, "readers"))
@@ -191,13 +193,10 @@ func (p *plan) err(rng *rand.Rand) {
 
 // maintain adds rolling maintenance to some runs (service.go).
 func (p *plan) maintain(rng *rand.Rand) {
-	if p.unguarded || p.nodes == 1 && !p.strict || !chance(rng, 0.15) {
+	if p.unguarded || !chance(rng, 0.15) {
 		return
 	}
 	p.service, p.longTTL = true, between(rng, 5*time.Second, 2*time.Minute)
-	if !p.strict {
-		p.longTTL = max(p.longTTL, time.Duration(p.nodes)*p.gap()*5/4)
-	}
 	p.longTTL = max(p.longTTL, 2*p.ttl)
 }
 

@@ -76,8 +76,10 @@ func (e *episode) powerCut() {
 	for _, o := range held {
 		e.backed(o, e.holder)
 	}
-	time.Sleep(time.Second) // the rivals' votes count now
-	e.dismiss()
+	if e.plan.brief { // by default, the call of a new process would outlast the locks
+		time.Sleep(time.Second) // the rivals' votes count now
+		e.dismiss()
+	}
 	for _, o := range held {
 		if o.lock.Validity() > e.plan.timeout() {
 			e.check.expect(e.renew(o, e.ttl), LocksLive, "%s cannot renew %q after the restart", o.name, o.keys)
@@ -96,11 +98,12 @@ func (e *episode) reserveYoungNodes() {
 	if e.plan.hidden {
 		return
 	}
+	reserved := min(e.plan.pause(), e.plan.largestTTL())
 	for _, n := range e.nodes {
 		n.mu.Lock()
 		n.observer = func(x execution) {
 			e.executed(x)
-			if age := n.clock.now().Sub(n.started); age < atRate(grace, -maxRate) && x.client != e.holder.id {
+			if age := n.clock.now().Sub(n.started); age < atRate(reserved, -maxRate) && x.client != e.holder.id {
 				e.check.expect(slices.Equal(x.before, x.after), NoVoteNoKey,
 					"client %d set %q on %s, %v after its start", x.client, x.keys, n.name, age)
 			}
@@ -153,11 +156,10 @@ func (e *episode) callAcross(o *operation, down time.Duration) {
 }
 
 // awaitFreeKey makes the bystander ask for a free key from the start of the last node on. A new
-// process must get it at its first call. An old one may first have to find out that the nodes are
-// back, and waits for the whole guard window if its clients hide their connections.
+// process must get it at its first call. An old one may first have to find out that the nodes are back.
 func (e *episode) awaitFreeKey() {
-	l, begin, limit := e.bystander, time.Now(), grace+time.Second
-	fresh := e.plan.hidden || chance(e.rng, 0.5)
+	l, begin, limit := e.bystander, time.Now(), stretched(e.plan.pause(), e.plan.lag())+time.Second
+	fresh := chance(e.rng, 0.5)
 	if !fresh {
 		limit += probeMax + e.plan.clientTimeout()
 	}
@@ -167,7 +169,7 @@ func (e *episode) awaitFreeKey() {
 		}
 		o := e.try(l, []string{"free"}, e.ttl)
 		for o == nil && !fresh && time.Since(begin) < limit {
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(250 * time.Millisecond)
 			o = e.try(l, []string{"free"}, e.ttl)
 		}
 		e.check.expect(o != nil && time.Since(begin) <= limit, FreeIsGranted,
@@ -211,28 +213,38 @@ func (e *episode) slowVote() {
 	e.backed(o, e.holder)
 }
 
-// holdLong allows a long MinHold, which only GuardStrict must honour after a common restart.
-func (p *plan) holdLong(rng *rand.Rand) { p.unlimited, p.strict = true, chance(rng, 0.3) }
+// holdLong allows a long MinHold, which only GuardStrict must honour after all nodes have restarted.
+func (p *plan) holdLong(rng *rand.Rand) {
+	p.unlimited, p.strict = true, chance(rng, 0.3)
+	p.onePermit(rng)
+}
 
-// absentHolder restarts all nodes while the holder is cut off for longer than the grace period. A
-// rival may then get its key, which is a documented limit. But the holder must be told as soon as it
-// is back, and under GuardStrict a job with MinHold must not run twice.
+// absentHolder restarts all nodes while the holder is cut off, so that it restores its key late or never. No rival may get
+// the key while the lock is valid. The holder must be told as soon as it is back, and under GuardStrict a job with MinHold
+// must not run twice.
 func (e *episode) absentHolder() {
-	o := e.hold("plain", 2*e.ttl)
+	ttl := e.plan.largestTTL()
+	o := e.hold("plain", ttl)
 	if job := e.runJob(); o == nil || job == nil {
 		return
 	}
+	e.cycle(e.rival)
 	e.breathe()
 	e.eachLink(e.holder.id, anyone, (*link).block)
 	e.cutPower(upTo(e.rng, time.Second))
-	if e.plan.strict {
-		time.Sleep(stretched(e.plan.window(), e.plan.lag()))
-	} else {
-		e.check.overlooks(o)
-	}
+	votes := time.Now().Add(stretched(e.plan.pause(), e.plan.lag()))
 	time.Sleep(grace + uptimeGrain + upTo(e.rng, time.Second))
+	e.refusesAtOnce(e.rival, o.asked, ttl)
+	if chance(e.rng, 0.3) {
+		e.returnsToLoss(o)
+		return
+	}
 	e.restartProcess(e.newcomer)
-	if rival := e.take(e.newcomer, o.asked, e.ttl); rival != nil && chance(e.rng, 0.5) {
+	if e.plan.strict {
+		e.refusesAtOnce(e.newcomer, o.asked, ttl)
+		time.Sleep(time.Until(votes))
+	}
+	if rival := e.take(e.newcomer, o.asked, ttl); rival != nil && chance(e.rng, 0.5) {
 		e.calls.release(rival)
 	}
 	e.breathe()
@@ -244,12 +256,17 @@ func (e *episode) absentHolder() {
 	e.returnsToLoss(o)
 }
 
+// refusesAtOnce makes a locker ask young nodes for which it must not wait.
+func (e *episode) refusesAtOnce(l *locker, keys []string, ttl time.Duration) {
+	e.calls.bounded(l.name(), "try on young nodes", 11*e.plan.timeout(), func() { e.try(l, keys, ttl) })
+}
+
 // returnsToLoss connects the holder again, and checks that it learns of the loss of its lock.
 func (e *episode) returnsToLoss(o *operation) {
 	e.log.add("episode", "the holder is back")
 	e.eachLink(e.holder.id, anyone, func(l *link) { l.unblock(e.way) })
 	time.Sleep(time.Second + 2*e.plan.clientTimeout())
-	e.check.expect(isDone(o.lock), LossIsTold, "%s is back, and was not told that a rival has had %q", o.name, o.keys)
+	e.check.expect(isDone(o.lock), LossIsTold, "%s is back, and was not told that %q was unprotected", o.name, o.keys)
 }
 
 // bustle adds actors to a quiet plan.
@@ -273,16 +290,11 @@ func (e *episode) busyPowerCuts() {
 	e.settle()
 }
 
-// deploy makes the nodes of a quiet plan new.
-func (p *plan) deploy(rng *rand.Rand) {
-	p.young, p.ttl = true, between(rng, 4*p.timeout(), time.Minute)
-}
-
-// newDeployment makes new processes ask nodes that have just started. No call may be refused.
-func (e *episode) newDeployment() {
+// firstStart makes new processes ask nodes that have just started. Each call must wait for their votes, and get its key.
+func (e *episode) firstStart() {
+	votes := time.Now().Add(e.plan.pause())
 	for _, l := range e.lockers {
-		time.Sleep(between(e.rng, time.Millisecond, 4*time.Second))
-		e.restartProcess(l)
-		e.cycle(l)
+		time.Sleep(between(e.rng, time.Millisecond, e.ttl))
+		e.extras.Go(func() { e.servesNewProcess(l, "free."+l.owner(), max(0, time.Until(votes))) })
 	}
 }

@@ -44,8 +44,8 @@ var recipeControls = []control{
 	}}},
 	{name: "MinHold lengthens the wait for new nodes", rule: TickRuns, episode: "schedule", mutations: []mutation{{
 		"internal/lock/guard/age.go",
-		"return min(left, max(n.opens",
-		"return min(max(left, r.MinHold-age), max(r.MinHold-age, n.opens",
+		"if s.Strict {",
+		"if true {",
 	}}},
 	{name: "a hold goes only where the token is", rule: TickRunsOnce, episode: "schedule", from: 394, mutations: []mutation{{
 		"internal/lock/lease/minhold.go",

@@ -49,7 +49,7 @@ func runFaults(p plan, s Settings, log *eventLog) *world {
 	for _, l := range w.lockers {
 		l.open()
 	}
-	weather.starts = w.maintain(c)
+	w.maintain(c)
 	var background sync.WaitGroup
 	background.Go(weather.run)
 

@@ -32,14 +32,14 @@ func (p *plan) schedule(rng *rand.Rand) {
 // the last one is over.
 func (e *episode) schedule() {
 	s := &schedule{episode: e, hold: 2*(grace+uptimeGrain) + between(e.rng, 2*e.ttl, 8*e.ttl), exits: chance(e.rng, 0.5)}
+	if e.plan.young { // the retries of a job outlast the guard window only if its hold is this long
+		s.hold += 5 * (e.ttl + uptimeGrain)
+	}
 	e.log.add("episode", "the hold is %v; processes exit: %v", s.hold, s.exits)
 	if s.exits {
 		for _, l := range e.lockers {
 			e.calls.close(l)
 		}
-	}
-	if e.plan.young { // a new deployment waits for missing nodes, so the trouble begins later
-		s.tick()
 	}
 	s.minority = e.troubleMinority(forever) // a process that has exited cannot repair its hold
 	time.Sleep(upTo(e.rng, e.ttl))

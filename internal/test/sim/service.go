@@ -26,16 +26,14 @@ type service struct {
 
 // roll adds rolling maintenance to a quiet plan.
 func (p *plan) roll(rng *rand.Rand) {
-	p.service, p.strict = true, p.nodes == 1 || chance(rng, 0.5)
-	p.longTTL = max(2*p.ttl, time.Duration(p.nodes)*p.gap()*5/4)
+	p.service, p.strict = true, chance(rng, 0.3)
+	p.longTTL = 2 * p.ttl
 }
 
-// maintain ends when the restart guard trusts all nodes again. It returns the time of the last
-// restart.
-func (w *world) maintain(c *calls) (last time.Time) {
-	last = time.Now()
+// maintain ends when the restart guard trusts all nodes again.
+func (w *world) maintain(c *calls) {
 	if !w.plan.service {
-		return last
+		return
 	}
 	s := &service{world: w, calls: c, rng: stream(w.plan.seed, "maintenance"), ttl: w.plan.longTTL}
 	byClock := func(a, b *locker) int { return cmp.Compare(a.machine.ppm, b.machine.ppm) }
@@ -53,7 +51,7 @@ func (w *world) maintain(c *calls) (last time.Time) {
 		s.eachLink(s.holder.id, anyone, (*link).block)
 	}
 	report := s.report()
-	last = s.restartAll(last, report)
+	last := s.restartAll(report)
 	tellsRunID := report == honest || report == longUptime // without that, no holder knows that it must restore
 	if w.plan.staged && held != nil && !absent && tellsRunID {
 		s.outlives(held, ends)
@@ -69,7 +67,6 @@ func (w *world) maintain(c *calls) (last time.Time) {
 	for _, n := range w.nodes {
 		n.reports(honest)
 	}
-	return last
 }
 
 // hold acquires the key for the holder. ends is the end of its validity without renewals.
@@ -98,11 +95,8 @@ func (s *service) hold() (held *operation, ends time.Time) {
 	return held, begin.Add(stretched(s.ttl*99/100-2*time.Millisecond, s.holder.machine.ppm))
 }
 
-// restartAll restarts all nodes, or a quorum.
-func (s *service) restartAll(last time.Time, report report) time.Time {
-	if s.plan.spaced() && s.plan.young {
-		time.Sleep(time.Until(last.Add(s.plan.gap())))
-	}
+// restartAll restarts all nodes, or a quorum. It returns the time of the last restart.
+func (s *service) restartAll(report report) (last time.Time) {
 	for k, i := range s.rng.Perm(s.plan.nodes)[:choose(s.rng, s.plan.nodes, s.check.quorum)] {
 		if k > 0 {
 			time.Sleep(s.pause())
@@ -153,10 +147,7 @@ func (s *service) report() report {
 
 // pause draws the time between two restarts.
 func (s *service) pause() time.Duration {
-	if gap := s.plan.gap(); s.plan.spaced() {
-		return gap + time.Duration(s.rng.Int64N(int64(gap/2)))
-	}
-	return choose(s.rng, time.Duration(s.rng.Int64N(int64(s.ttl/2000))), between(s.rng, time.Millisecond, s.ttl/10))
+	return choose(s.rng, upTo(s.rng, s.ttl/2000), between(s.rng, time.Millisecond, s.ttl/time.Duration(s.plan.nodes)))
 }
 
 // enter restarts the rival's process.

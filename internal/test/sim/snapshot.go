@@ -18,7 +18,7 @@ func (n *node) loadStale(key string, d time.Duration) {
 }
 
 // staleSnapshots is a power cut after which nodes have the token of a former holder. It blocks the restore
-// and often expires just when the nodes begin to vote, with a rival asking at that moment. On a minority it
+// and often expires just when the grace period ends, with a rival asking at that moment. On a minority it
 // must not cost the lock.
 func (e *episode) staleSnapshots() {
 	o := e.hold("plain", 2*e.ttl)
@@ -37,8 +37,8 @@ func (e *episode) staleSnapshots() {
 	})
 	e.restartProcess(e.newcomer)
 	time.Sleep(time.Until(expires))
-	e.try(e.newcomer, o.asked, e.ttl)
-	time.Sleep(grace)
+	e.extras.Go(func() { e.try(e.newcomer, o.asked, e.ttl) })
+	time.Sleep(2 * grace)
 	e.backed(o, e.holder)
 	if len(stale) < e.check.quorum {
 		e.check.lives(o)

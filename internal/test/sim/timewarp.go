@@ -64,9 +64,9 @@ func (p *plan) onePermit(rng *rand.Rand) {
 	p.oftenAlone(rng)
 }
 
-// stoppedHolder stops the holder's process while all nodes restart and a rival gets its key, which is a documented limit. The
-// holder's work ends as it wakes, so its release races with the end of its connections and with its restores. The release must
-// not tell it that all went well.
+// stoppedHolder stops the holder's process while all nodes restart and a rival gets its key. Only under GuardBrief may that
+// happen before the lock's validity ends. The holder's work ends as it wakes, so its release races with the end of its connections
+// and with its restores. The release must not tell it that all went well.
 func (e *episode) stoppedHolder() {
 	var options []redlock.AcquireOption
 	if e.plan.readers == 0 && chance(e.rng, 0.3) {
@@ -87,6 +87,7 @@ func (e *episode) stoppedHolder() {
 
 func (e *episode) sleepThroughRestart(o *operation) {
 	e.breathe()
+	e.check.stops(o)
 	e.check.overlooks(o)
 	e.eachLink(e.holder.id, anyone, (*link).block)
 	e.stopAll(0)

@@ -158,7 +158,8 @@ func (l *locker) open() {
 	}
 	clocks := seam.WithClocks(l.machine.Now, l.machine.Today).(redlock.Option)
 	chance := seam.WithChance(timedChance{}).(redlock.Option)
-	options := []redlock.Option{redlock.WithOwner(l.owner()), clocks, chance}
+	onPause := seam.OnPause(func(left time.Duration) { l.log.add(l.owner(), "waits %v for young nodes", left) }).(redlock.Option)
+	options := []redlock.Option{redlock.WithOwner(l.owner()), clocks, chance, onPause}
 	if l.plan.nodeTimeout > 0 {
 		options = append(options, redlock.WithNodeTimeout(l.plan.nodeTimeout))
 	}
