@@ -22,7 +22,7 @@ func measured(t *testing.T, faults func(redlocktest.Set), args ...string) (r *re
 	synctest.Test(t, func(t *testing.T) {
 		nodes := redlocktest.Nodes(t, 3)
 		lockers := []*redlock.Locker{nodes.Locker()}
-		require.NoError(t, awaitVotes(t.Context(), lockers, s.TTL))
+		require.NoError(t, new(guardPause).await(t.Context(), lockers, s))
 		nodes.Delay(5 * time.Millisecond)
 		l := newLoad(lockers, newVotes(nil, ""), s)
 		time.AfterFunc(time.Until(l.From), func() { faults(nodes) })
