@@ -15,11 +15,10 @@ import (
 func TestTheWaitLastsAsAnnouncedAndUntilTheLastNodeVotes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes := redlocktest.Nodes(t, 3)
-		time.Sleep(500 * time.Millisecond)
 		nodes[:2].Restart()
-		time.Sleep(900 * time.Millisecond) // into the next second
+		time.Sleep(900 * time.Millisecond)
 		nodes[2:].Restart()
-		time.Sleep(2 * time.Second)
+		time.Sleep(2500 * time.Millisecond) // now their uptimes are a whole second apart
 
 		var announced []time.Duration
 		p := &guardPause{tell: func(wait time.Duration) { announced = append(announced, wait) }}
