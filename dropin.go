@@ -13,8 +13,8 @@ import (
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 )
 
-// This file exists only for contrib/redsync. Package dropin says what it needs. The library never reads the variables that
-// are set here.
+// This file exists only for the adapters in contrib. Package dropin says what they need. The library never reads the variables
+// that are set here.
 
 func init() {
 	dropin.ThroughClients = func(timeout time.Duration) any {
@@ -27,6 +27,10 @@ func init() {
 			return e.lasts
 		}
 		return 0
+	}
+	dropin.WaitsOut = func(reason error) bool {
+		e, ok := errors.AsType[*QuorumError](reason)
+		return ok && e.isAwaited
 	}
 	dropin.Value = func(value string) any { return AcquireOption(func(c *acquireConfig) { c.value = &value }) }
 	dropin.LeaveLine = func(lock any) { lock.(*Lock).lease.LeaveLines() }

@@ -121,6 +121,7 @@ type QuorumError struct {
 	cause  error         // why the call ended before the votes decided: the ctx error, ErrClosed, …; may be nil
 
 	waited    bool     // the call has waited, and has now given up
+	isAwaited bool     // it is given to OnWait, and the call waits out the pause whatever its own limit
 	metData   bool     // the gate has found another type under the key, or a foreign value without an expiry
 	isTunable bool     // the Locker has one node, and WithNodeTimeout would give it more time
 	wereDown  []string // the nodes that were down before the call began, so their errors are older than the call

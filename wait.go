@@ -92,7 +92,9 @@ func (c *waitingCall) Report(reason *lease.Failure) {
 	l := c.locker
 	s := shield{name: "OnWait", log: l.cfg.logger} // a panic would leave the local queue blocked
 	defer s.catch()
-	c.request.onWait(l.requestError(&c.request, reason.After(l.nodes.Now().Since(c.request.since))))
+	e := l.requestError(&c.request, reason.After(l.nodes.Now().Since(c.request.since)))
+	e.isAwaited = e.lasts > 0 && !c.PauseEnd().Over(l.nodes.Now())
+	c.request.onWait(e)
 }
 
 func (c *waitingCall) PauseEnd() clock.Instant {

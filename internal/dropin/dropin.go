@@ -1,4 +1,5 @@
 // Package dropin gives contrib/redsync what it needs to behave like redsync, and what no other caller should use.
+// contrib/redlockgocron uses it to tell a first wait for young nodes from an outage.
 // Package redlock sets the variables when it is initialized. Because it imports this package, its types appear here
 // as any.
 //
@@ -30,6 +31,10 @@ var (
 	// PauseLeft returns how much longer the restart guard left no quorum when an acquire failed with err. It returns 0 for
 	// any other error.
 	PauseLeft func(err error) time.Duration
+
+	// WaitsOut reports whether the reason that OnWait was given is a pause of the restart guard for which a TryAcquire
+	// would wait too.
+	WaitsOut func(reason error) bool
 
 	// Value returns a redlock.AcquireOption that stores value in place of a fresh token, at the cost of a second
 	// round trip. With Resume and KeepToken it only marks the token as such a value. A later lock may have the same
