@@ -53,6 +53,17 @@
 // A new leader follows its own schedule, so a change of leader may skip or repeat a tick. A leader that
 // shuts down keeps the key until its running tasks have returned, and no instance starts any job meanwhile.
 //
+// # Restarts of Redis
+//
+// After the only server or a majority has started, restarted or failed over, no lock is granted for one ttl. A
+// Locker retries for a quarter of minHold, so a run is only delayed if minHold is at least five times the ttl.
+// Otherwise the run may be skipped with redlock.ErrNoQuorum.
+//
+// If Redis starts together with the service, an Elector with a ttl of up to a minute holds back the runs that are
+// due until the pause is over, and they then start together. Use gocron.WithSingletonMode for a job that must not
+// overlap with itself. After a later restart, the leader normally keeps its key. If it does not, ticks are skipped
+// until the pause is over.
+//
 // # Failures
 //
 // Task of either gives the job a ctx that ends when the lock is lost. Then the job must stop, because

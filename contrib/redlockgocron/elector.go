@@ -11,6 +11,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/dropin"
 )
 
 // ErrNotLeader means that another process leads, or none at the moment.
@@ -69,11 +70,15 @@ func (e *Elector) lead(ctx context.Context, lock *redlock.Lock) error {
 const tieTime = 500 * time.Millisecond
 
 func (e *Elector) standBy(reason error) {
+	undecided := tieTime
+	if dropin.WaitsOut(reason) { // Redis has started together with the service, and the first election is still to come
+		undecided += dropin.PauseLeft(reason)
+	}
 	if errors.Is(reason, redlock.ErrHeld) {
 		reason = nil
 	}
 	e.set(nil, reason)
-	time.AfterFunc(tieTime, e.markTried)
+	time.AfterFunc(undecided, e.markTried)
 }
 
 func (e *Elector) set(lock *redlock.Lock, reason error) {
@@ -90,7 +95,8 @@ func (*Elector) String() string { return "redlockgocron.Elector" }
 //
 // It waits until the Elector's first attempt is over or ctx ends, so that jobs at the start are not
 // skipped. That attempt takes as long as redlock.Locker.TryAcquire, and half a second more if it
-// fails. Later calls return at once.
+// fails. If Redis has just started, that can be a whole ttl: see [redlock.GuardAuto]. Later calls return
+// at once.
 func (e *Elector) IsLeader(ctx context.Context) error {
 	e.awaitFirstAttempt(ctx)
 	e.mu.Lock()

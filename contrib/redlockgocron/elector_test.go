@@ -2,6 +2,7 @@ package redlockgocron
 
 import (
 	"context"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +16,9 @@ import (
 )
 
 var atOnce = gocron.OneTimeJob(gocron.OneTimeJobStartImmediately())
+
+// unlogged keeps the line about a pause out of the output of a test.
+var unlogged = redlock.WithLogger(slog.New(slog.DiscardHandler))
 
 func elector(t *testing.T, locker *redlock.Locker) *Elector {
 	e := NewElector(locker, "scheduler", ttl)
@@ -32,11 +36,24 @@ func TestElectorsThatStartTogetherRunAStartUpJobOnce(t *testing.T) {
 			nodes.Delay(time.Duration(i%3) * 10 * time.Millisecond)
 			var r runs
 			for range 1 + i%5 {
-				e := elector(t, nodes.Locker())
+				e := elector(t, nodes.Locker(unlogged))
 				add(t, started(t, gocron.WithDistributedElector(e)), "report", atOnce, e.Task(r.job(time.Second)))
 			}
-			time.Sleep(5 * time.Second)
+			time.Sleep(ttl + 5*time.Second)
 			require.Equal(t, 1, r.count(), "start %d", i)
+		})
+	}
+}
+
+func TestIsLeaderDoesNotWaitForAPauseInWhichTryAcquireFails(t *testing.T) {
+	for guard, ttl := range map[redlock.GuardMode]time.Duration{redlock.GuardStrict: ttl, redlock.GuardAuto: time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			nodes, begin := redlocktest.Nodes(t, 1), time.Now()
+			nodes.RestartEmpty()
+			e := NewElector(nodes.Locker(unlogged, redlock.WithRestartGuard(guard)), "scheduler", ttl)
+			require.ErrorIs(t, e.IsLeader(t.Context()), redlock.ErrNoQuorum)
+			require.Less(t, time.Since(begin), time.Second)
+			require.NoError(t, e.Close())
 		})
 	}
 }

@@ -68,8 +68,9 @@ func (*Locker) String() string { return "redlockgocron.Locker" }
 //     going on in this process after a minHold above 0;
 //   - ErrNoName, redlock.ErrClosed or the error of ctx.
 //
-// Lock does not wait for a running job, and retries like [redlock.Scheduled]. If all nodes have just
-// started, its first attempt waits about two seconds until they vote.
+// Lock does not wait for a running job, and retries like [redlock.Scheduled]. Nodes that have just
+// started do not vote for one ttl. A run that is due meanwhile is skipped unless its retries outlast that
+// pause, so choose a minHold of at least five times the ttl.
 func (l *Locker) Lock(ctx context.Context, key string) (gocron.Lock, error) {
 	if strings.HasSuffix(key, unnamed) {
 		return nil, ErrNoName

@@ -50,11 +50,11 @@ type taskMaker interface {
 // adapters set up one instance of a service whose jobs run every minute.
 var adapters = map[string]func(*testing.T, redlocktest.Set) (taskMaker, gocron.SchedulerOption){
 	"Locker": func(_ *testing.T, nodes redlocktest.Set) (taskMaker, gocron.SchedulerOption) {
-		l := NewLocker(nodes.Locker(), ttl, 30*time.Second)
+		l := NewLocker(nodes.Locker(unlogged), ttl, 30*time.Second)
 		return l, gocron.WithDistributedLocker(l)
 	},
 	"Elector": func(t *testing.T, nodes redlocktest.Set) (taskMaker, gocron.SchedulerOption) {
-		e := elector(t, nodes.Locker())
+		e := elector(t, nodes.Locker(unlogged))
 		return e, gocron.WithDistributedElector(e)
 	},
 }
@@ -100,7 +100,7 @@ func TestAJobQueuedBehindAnotherRunsOnce(t *testing.T) {
 func startMachines(t *testing.T, nodes redlocktest.Set, hold time.Duration, random *rand.Rand, r *runs) (stop func()) {
 	var stops []func()
 	for range 5 {
-		client := nodes.Locker()
+		client := nodes.Locker(unlogged)
 		locker := NewLocker(client, ttl, hold)
 		s := started(t, gocron.WithDistributedLocker(locker))
 		at := gocron.NewAtTimes(gocron.NewAtTime(0, 1, random.UintN(60)))
