@@ -21,6 +21,9 @@
 // have redlock.key_is_held. Nor is a call that is cancelled, or a renewal that a release cuts short: these have
 // redlock.canceled. A missed deadline and a lost lock are errors.
 //
+// If a call waits for nodes that have just started, its redlock.acquire covers that wait and has no error. TryAcquire
+// then makes no redlock.wait, although the metric redlock.waiting counts it.
+//
 // # Metrics
 //
 // They are those of package redlockprom, with dots: redlock.attempt.duration is

@@ -2,6 +2,7 @@ package redlockotel
 
 import (
 	"context"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -128,6 +129,31 @@ func TestSpansAreChildrenOfTheCallers(t *testing.T) {
 			default:
 				require.Equal(t, codes.Unset, s.Status().Code, s.Name())
 			}
+		}
+	})
+}
+
+func TestAWaitForANewServerIsNotAnError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, nodes := newLab(t), redlocktest.Nodes(t, 1)
+		nodes.RestartEmpty()
+		l := nodes.Locker(redlock.WithTrace(b.Trace()), redlock.WithLogger(slog.New(slog.DiscardHandler)))
+		require.NoError(t, b.Watch(l))
+		ctx, span := b.tracers.Tracer("test").Start(t.Context(), "caller")
+		defer span.End()
+		errs := make(chan error, 2)
+		go func() { _, err := l.TryAcquire(ctx, "orders", ttl); errs <- err }()
+		go func() { _, err := l.Acquire(ctx, "stock", ttl); errs <- err }()
+		time.Sleep(ttl / 2)
+		require.EqualValues(t, 2, b.sum(t, "redlock.waiting"))
+		require.NoError(t, <-errs)
+		require.NoError(t, <-errs)
+		require.Zero(t, b.sum(t, "redlock.waiting"))
+
+		require.ElementsMatch(t, []string{"redlock.acquire", "redlock.acquire", "redlock.wait"}, b.names("caller"))
+		for _, s := range b.spans.Ended() {
+			require.Equal(t, codes.Unset, s.Status().Code, s.Name())
+			require.GreaterOrEqual(t, s.EndTime().Sub(s.StartTime()), ttl, s.Name())
 		}
 	})
 }

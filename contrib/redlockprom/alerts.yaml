@@ -14,7 +14,8 @@ groups:
           summary: "{{ $labels.instance }} reaches too few nodes ({{ $value }}) for a quorum. It gets no lock."
       # This also fires for reasons that RedlockNoQuorum does not see: full nodes, withheld votes, and nodes that are
       # slower than the callers' deadlines, whose attempts count as canceled. Waiters make many attempts in a short
-      # outage, so `for` outlasts two of those in a row.
+      # outage, so `for` outlasts two of those in a row. It also outlasts the pause after a restart, unless the TTL is
+      # three minutes or more.
       - alert: RedlockAcquiresFail
         expr: >-
           sum without (result) (rate(redlock:attempts:count{result="no_quorum"}[2m]))
@@ -24,7 +25,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} cannot acquire locks: too few nodes vote in time. Run redlock check."
+          summary: "{{ $labels.instance }} cannot acquire locks: too few nodes vote in time. After a restart or failover, this ends by itself within a TTL. Otherwise run redlock check."
       # A Cluster counts as up while most of its shards work, and a network that loses packets takes nodes down only briefly.
       - alert: RedlockSomeAcquiresFail
         expr: >-
@@ -35,7 +36,7 @@ groups:
         for: 7m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot acquire some locks, although its nodes are up. Look at each shard, and at the network."
+          summary: "{{ $labels.instance }} cannot acquire some locks, although its nodes are up. After a restart or failover, this ends by itself within a TTL. Otherwise look at each shard, and at the network."
       # increase() does not see the first sample of a series, so `unless … offset` adds the new ones.
       # The second half is for Scheduled, whose attempts count as held if readers or a stuck key are in the way.
       # It overlooks a single missed run of a job that starts every seven minutes or more often.
@@ -118,4 +119,4 @@ groups:
         for: 10m
         labels: {severity: info}
         annotations:
-          summary: "The restart guard does not count the votes of {{ or $labels.exported_node $labels.node }}. Run redlock check."
+          summary: "The restart guard does not count the votes of {{ or $labels.exported_node $labels.node }}. After a restart or failover, this ends by itself within a TTL. Otherwise run redlock check."

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -59,6 +60,13 @@ func orders(period, deadline time.Duration) workload {
 	}}
 }
 
+// tries lock a key that nobody else wants for ttl, and ask only once.
+func tries(ttl time.Duration) workload {
+	return workload{5 * time.Second, func(ctx context.Context, l *redlock.Locker, _ *redlocktest.Node) error {
+		return l.TryDo(ctx, fmt.Sprintf("%p:%d", l, time.Now().Unix()), ttl, taking(0))
+	}}
+}
+
 // rivals split the votes for one key, because each reaches one node later than the others.
 func rivals(wait bool) workload {
 	return workload{5 * time.Second, func(ctx context.Context, l *redlock.Locker, far *redlocktest.Node) error {
@@ -78,7 +86,7 @@ var imports = workload{time.Minute, func(ctx context.Context, l *redlock.Locker,
 // start adds an instance. A call that it cancels at its shutdown has not failed.
 func (s *service) start(ctx context.Context) {
 	c, number := New(), len(s.stop)
-	l := s.nodes.Locker(redlock.WithTrace(c.Trace()))
+	l := s.nodes.Locker(redlock.WithTrace(c.Trace()), redlock.WithLogger(slog.New(slog.DiscardHandler)))
 	c.Watch(l)
 	target := prometheus.WrapRegistererWith(prometheus.Labels{"instance": fmt.Sprint(number)}, s.registry)
 	target.MustRegister(c)
@@ -162,6 +170,7 @@ func TestAlertsPageOnlyIfCallsFailForMinutes(t *testing.T) {
 	patient, hurried := orders(2*time.Second, 10*time.Second), orders(2*time.Second, 100*ms)
 	brief := orders(10*time.Second, time.Second)
 	stopOne := func(_ context.Context, s *service) { s.nodes[2].Stop() }
+	restart := func(_ context.Context, s *service) { s.nodes.RestartEmpty() }
 	delay := func(n int, d time.Duration) func(context.Context, *service) {
 		return func(_ context.Context, s *service) { s.nodes[:n].Delay(d) }
 	}
@@ -197,7 +206,17 @@ func TestAlertsPageOnlyIfCallsFailForMinutes(t *testing.T) {
 		{"nodes within the deadline", 3, hurried, delay(3, 50*ms), "never", ""},
 		{"nodes beyond the deadline", 3, hurried, delay(3, 120*ms), "for minutes", "critical:AcquiresFail"},
 		{"a quiet service's nodes beyond the deadline", 3, orders(time.Minute, 100*ms), delay(3, 120*ms), "for minutes", "critical:AcquiresFail"},
-		{"two restarts of the only server", 1, patient, stopFor(2*time.Second, 2), "never", ""},
+		{"two restarts of the only server", 1, orders(2*time.Second, 2*ttl), stopFor(2*time.Second, 2), "never", ""},
+		{"a restart of the only server", 1, tries(50 * time.Second), restart, "briefly", ""},
+		{"a restart of all nodes", 3, tries(50 * time.Second), restart, "briefly", ""},
+		{"a restart with a long TTL", 1, tries(time.Hour), restart, "for minutes", "critical:AcquiresFail warning:SomeAcquiresFail"},
+		{"a start together with the server", 1, tries(time.Minute), func(ctx context.Context, s *service) {
+			for _, stop := range s.stop {
+				stop()
+			}
+			s.nodes.RestartEmpty()
+			s.start(ctx)
+		}, "never", ""},
 		{"an outage of half a minute", 1, patient, stopFor(30*time.Second, 1), "briefly", ""},
 		{"an outage during long work", 1, imports, stopFor(30*time.Second, 1), "briefly", "warning:Lost"},
 		{"a rolling restart", 3, patient, func(_ context.Context, s *service) {

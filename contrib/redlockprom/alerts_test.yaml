@@ -35,7 +35,7 @@ tests:
         alertname: RedlockVotesWithheld
         exp_alerts:
           - exp_labels: {severity: info, job: app, instance: a, node: n2}
-            exp_annotations: {summary: "The restart guard does not count the votes of n2. Run redlock check."}
+            exp_annotations: {summary: "The restart guard does not count the votes of n2. After a restart or failover, this ends by itself within a TTL. Otherwise run redlock check."}
 
   - name: blips raise no alert
     interval: 30s
@@ -125,7 +125,7 @@ tests:
         alertname: RedlockAcquiresFail
         exp_alerts:
           - exp_labels: {severity: critical, job: app, instance: a, key: leader}
-            exp_annotations: {summary: "a cannot acquire locks: too few nodes vote in time. Run redlock check."}
+            exp_annotations: {summary: "a cannot acquire locks: too few nodes vote in time. After a restart or failover, this ends by itself within a TTL. Otherwise run redlock check."}
 
   - name: a node that hides its run_id, and one whose Sentinels are gone
     interval: 30s

@@ -53,6 +53,11 @@
 //
 //	{alert: NoDispatcher, for: 2m, expr: 'absent(redlock_key_held{key="dispatcher"} > 0)'}
 //
+// After a lone server or a majority has restarted or failed over, the nodes are up but do not vote for one TTL.
+// Attempts then count as no_quorum, and redlock_votes_withheld_total rises. With a TTL of up to a minute, that raises
+// no critical alert. If a new Locker waits for nodes that have just started, each call counts as one slow attempt,
+// which has not failed. Such a call of TryAcquire shows in redlock_waiting, but not in redlock_wait_duration_seconds.
+//
 // # Several Lockers
 //
 // Each Locker needs a Collector of its own. Give their metrics different labels:
