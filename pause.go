@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -24,6 +25,10 @@ const (
 	// mostPausing is how many calls of a Locker may be waiting when another joins them for a pause. A service that starts
 	// together with its server gets requests meanwhile, and each blocked call takes about 20 kB.
 	mostPausing = 1000
+
+	// mostRetrying is that limit for a call of Acquire whose own time to wait outlasts the pause. Every call with a deadline
+	// of 5 s does so in the last 5 s, and at 5,000 calls a second they would take 700 MB and then time out together.
+	mostRetrying = 2000
 
 	silentPause = 2 * time.Second        // a longer wait would look like a hang, so it is logged
 	pauseStep   = 250 * time.Millisecond // how often a waiting call looks for news of the nodes
@@ -104,14 +109,16 @@ func (l *Locker) awaitPause(ctx context.Context, q *request, begin clock.Instant
 	return true, nil
 }
 
-// shedsWaiter reports whether a call of Acquire should try only once, because too many calls are waiting in a pause that
-// outlasts its own time to wait.
+// shedsWaiter reports whether a call of Acquire should try only once, because too many calls are waiting in a pause.
+// patience is its own time to wait. A call that waits for ever, such as that of a standby, is never shed.
 func (l *Locker) shedsWaiter(q *request, patience time.Duration) bool {
-	if l.observer.waiting.Load() < mostPausing {
+	waiting := l.observer.waiting.Load()
+	if waiting < mostPausing || patience == math.MaxInt64 {
 		return false
 	}
 	end, ok := l.pauseEnd(q)
-	return ok && end.Left(l.nodes.Now()) > patience
+	left := end.Left(l.nodes.Now())
+	return ok && (left > patience || left > 0 && waiting >= mostRetrying)
 }
 
 // announcePause tells the user if a pause will block a call for long. patience is how much longer the call may wait. Only the

@@ -20,8 +20,9 @@
 // server, and after a clean restart. Holders can use Extend and Unlock meanwhile.
 //
 // A call waits only if the pause ends within 65 s of its start and before the deadline of its ctx, and if fewer than
-// 1,000 calls are waiting. Otherwise it fails, at the latest when its tries are used up. So keep the expiry at a minute
-// or less, and call Extend during longer work. With an expiry of an hour, Lock fails for an hour after each restart.
+// 1,000 calls are waiting. Otherwise it fails, unless its own tries outlast the pause and fewer than 2,000 calls are
+// waiting. So keep the expiry at a minute or less, and call Extend during longer work. With an expiry of an hour, Lock
+// fails for an hour after each restart.
 //
 // All processes that lock a name need the same expiry, because each waits only for its own.
 //

@@ -182,18 +182,25 @@ func TestACrashLoopDoesNotProlongACallBeyondTheLongestPause(t *testing.T) {
 	}
 }
 
-func TestOnlyAThousandCallsWaitInAPause(t *testing.T) {
+func TestThePauseBlocksOnlySoManyCalls(t *testing.T) {
 	defaultLog(t)
-	const most, calls = 1000, 1100
-	for _, deadline := range []time.Duration{time.Hour, 5 * time.Second} {
+	for _, c := range []struct {
+		age, deadline time.Duration
+		most          int
+	}{
+		{age: 0, deadline: time.Hour, most: 1000},
+		{age: 0, deadline: 5 * time.Second, most: 1000},
+		{age: 5 * time.Second, deadline: 5 * time.Second, most: 2000}, // their tries outlast the pause
+	} {
 		onOneNode(t, func(t *testing.T, node *redlocktest.Node) {
 			node.RestartEmpty()
-			rs, ctx := over(t, node.Client()), withDeadline(t, deadline)
+			time.Sleep(c.age)
+			rs, ctx := over(t, node.Client()), withDeadline(t, c.deadline)
 			var blocked atomic.Int32
 			var group sync.WaitGroup
 			defer group.Wait()
 			defer func() { _ = rs.Close() }()
-			for i := range calls {
+			for i := range c.most + 50 {
 				blocked.Add(1)
 				group.Go(func() {
 					defer blocked.Add(-1)
@@ -202,7 +209,7 @@ func TestOnlyAThousandCallsWaitInAPause(t *testing.T) {
 				time.Sleep(200 * time.Microsecond) // 5,000 calls a second
 			}
 			time.Sleep(10 * time.Millisecond)
-			require.EqualValues(t, most, blocked.Load(), deadline)
+			require.EqualValues(t, c.most, blocked.Load(), "%+v", c)
 		})
 	}
 }
