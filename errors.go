@@ -208,8 +208,11 @@ func (l *Locker) requestError(q *request, f *lease.Failure) *QuorumError {
 		e.advice = l.adviceOnPause(q, e.lasts)
 	}
 	for i, n := range e.Nodes {
-		if _, isYoung := errors.AsType[nodeset.WithheldError](n.Err); isYoung {
-			e.Nodes[i].Err = nodeset.WithheldError{Reason: cmp.Or(l.nodes.Guard.Withheld(i, q.forGuard(), now), errWasWithheld)}
+		_, wasYoung := errors.AsType[nodeset.WithheldError](n.Err)
+		withheld := l.nodes.Guard.Withheld(i, q.forGuard(), now)
+		prolongsPause := e.lasts > 0 && withheld != nil && n.Err == round.ErrNotHeard // the other nodes have decided the round
+		if wasYoung || prolongsPause {
+			e.Nodes[i].Err = nodeset.WithheldError{Reason: cmp.Or(withheld, errWasWithheld)}
 		}
 	}
 	return e

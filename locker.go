@@ -90,6 +90,7 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 // type of your own that embeds a client. The Locker sends pipelines through them, which is slower and takes connections
 // from their pool. Their hooks must not name keys by a value in the ctx. First read about their [settings and limits].
 //
+// A dialer's connections must honour deadlines, or a dead one keeps its node down.
 // A panic in a dialer or provider is an error of its node, unless a Ring or ClusterClient runs that code
 // on a goroutine of its own.
 //

@@ -11,6 +11,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/seam"
 )
 
 // No node votes before it has run for a TTL (package guard), so a young quorum means a pause for new locks. Calls normally fail
@@ -103,7 +104,7 @@ func (l *Locker) awaitPause(ctx context.Context, q *request, begin clock.Instant
 		if next, ok := l.pauseEnd(q); ok && l.admit(ctx, q, next) {
 			end = next
 		} else if l.nodes.QuorumIn(q.forGuard(), l.nodes.Now()) > 0 {
-			return false, nil
+			break // the call no longer waits, but its error must tell of the restart
 		}
 	}
 	return true, nil
@@ -129,9 +130,11 @@ func (l *Locker) announcePause(q *request, patience time.Duration) {
 	if !ok || min(left, patience) <= silentPause {
 		return
 	}
-	var run int32
-	for _, n := range l.nodes.All() {
-		run = max(run, n.Identity().Runs)
+	run := int32(1)
+	if l.cfg.isAdapter {
+		for _, n := range l.nodes.All() {
+			run = max(run, n.Identity().Runs)
+		}
 	}
 	switch {
 	case l.observer.announcedRun.Swap(run) == run:
@@ -153,7 +156,7 @@ func (l *Locker) adviceForTests() string {
 
 // adviceOnPause is for the error of a call that has failed only because of a pause, which lasts so much longer.
 func (l *Locker) adviceOnPause(q *request, lasts time.Duration) string {
-	const ends = "this pause of the restart guard ends by itself"
+	const ends = seam.PauseEnds
 	_, isFirstRun := l.nodes.QuorumAt(q.forGuard(), l.nodes.Now(), false)
 	switch {
 	case l.cfg.guard != GuardAuto || lasts <= guard.Grace:

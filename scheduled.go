@@ -99,9 +99,9 @@ func (l *Locker) retryJob(ctx context.Context, q *request) (*Lock, error) {
 	if retry {
 		l.retrying.Add(1)
 		defer l.retrying.Add(-1)
-		l.announcePause(q, left())
 	}
 	for retry {
+		l.announcePause(q, left()) // a server that was down at first is young once it is up
 		// The time is checked after the pause too, because timers stand still while the machine is suspended.
 		if l.nodes.Sleep(ctx, l.pauseBeforeRetry(ctx, q, left())) != nil || left() <= 0 {
 			return nil, l.lastJobError(ctx, q, err)

@@ -28,6 +28,9 @@ type Layers struct {
 // token is their marker. That needs none of the rights of readers, but also frees those that have come meanwhile.
 type AllReaders struct{}
 
+// PauseEnds is in the text of each error that only the restart guard has caused.
+const PauseEnds = "this pause of the restart guard ends by itself"
+
 var (
 	// WithSecrets returns a redlock.Option for Open, with the secrets of each URL.
 	WithSecrets func(secrets []address.Secrets) any

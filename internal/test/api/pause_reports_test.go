@@ -71,6 +71,19 @@ func TestAWaitOfOverTwoSecondsIsLoggedOnceAsItBegins(t *testing.T) {
 	}
 }
 
+func TestAJobLogsThePauseOfNodesThatComeUpLateOnceEvenIfOneRestarts(t *testing.T) {
+	runYoung(t, 3, func(t *testing.T, w *world.World) {
+		var book logbook
+		w.Each((*world.Node).Stop)
+		l := w.Open(redlock.WithLogger(book.logger()))
+		time.AfterFunc(time.Second, func() { w.Each((*world.Node).StartEmpty) })
+		time.AfterFunc(8*time.Second, w.Nodes[0].RestartEmpty)
+		_, err := l.TryAcquire(t.Context(), "job", pauseTTL, redlock.Scheduled(time.Hour, 0))
+		require.NoError(t, err)
+		require.Equal(t, 1, book.count(pauseLine))
+	})
+}
+
 func TestThePauseIsLoggedByTheDefaultLoggerUnlessSomebodyElseTakesIt(t *testing.T) {
 	defer log.SetFlags(log.Flags()) // slog.SetDefault redirects package log, and does not undo that
 	defer log.SetOutput(log.Writer())

@@ -43,7 +43,7 @@ func (p *Pause) since(begun time.Time) time.Duration {
 // IsPause reports whether an acquire has failed only because the nodes are too young to vote. The library tells that
 // only in words.
 func IsPause(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "pause of the restart guard ends by itself")
+	return err != nil && strings.Contains(err.Error(), seam.PauseEnds)
 }
 
 // SuggestWait adds to the error of an acquire without --wait that this flag would outlast a pause. Other errors stay as they are.
