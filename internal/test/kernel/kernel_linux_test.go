@@ -198,8 +198,8 @@ func releaseAndCloseInAPartition(t *testing.T, n *Network, opts ...redlock.Acqui
 	return s
 }
 
-// A holder may lose its lock, but must know that before a rival gets the key. Chance decides which of the two reconnects
-// first, so there are many pairs.
+// Under GuardBrief, a holder may lose its lock, but must know that before a rival gets the key. Chance decides which of the
+// two reconnects first, so there are many pairs.
 func TestOnAKernelARestartBehindAReadinessProbeAdmitsNoSecondHolder(t *testing.T) {
 	Test(t, func(t *testing.T, n *Network) {
 		const probe = 5 * time.Second // longer than the grace of the restart guard
@@ -209,7 +209,7 @@ func TestOnAKernelARestartBehindAReadinessProbeAdmitsNoSecondHolder(t *testing.T
 			holder := ready(t)(redlock.Open([]string{s.Addr}, patient))
 			k, err := holder.Acquire(t.Context(), fmt.Sprint("order", i), ttl, redlock.AutoRenew(), redlock.Wait(soon))
 			require.NoError(t, err)
-			rivals[k] = ready(t)(redlock.Open([]string{s.Addr}, patient))
+			rivals[k] = ready(t)(redlock.Open([]string{s.Addr}, patient, redlock.WithRestartGuard(redlock.GuardBrief)))
 		}
 		n.Refuse(s.Host)
 		s.Restart()

@@ -22,7 +22,7 @@ type Server struct {
 	process *exec.Cmd
 }
 
-// NewServer starts a server with these further arguments, and returns when it answers.
+// NewServer starts a server with these further arguments, and returns when it answers. It looks old until it restarts.
 func (n *Network) NewServer(args ...string) *Server {
 	h := n.NewHost()
 	s := &Server{Host: h, Addr: h.IP + ":6379", n: n}
@@ -44,7 +44,11 @@ func (s *Server) start() {
 	t := s.n.t
 	binary, err := redistest.Binary()
 	require.NoError(t, err)
+	isFirstRun := s.process == nil
 	s.process = exec.Command(binary, s.args...)
+	if isFirstRun {
+		s.process.Args[0] = redistest.OldName(binary)
+	}
 	s.process.Stdout, s.process.Stderr = os.Stdout, os.Stderr
 	require.NoError(t, s.do(s.process.Start))
 	answers := func() bool { return s.Client.Ping(t.Context()).Err() == nil }

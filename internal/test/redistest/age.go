@@ -47,8 +47,11 @@ func startOld(binary string, args, environment []string, dir string) (*process, 
 	if preloaded, ok := backdated(environment, dir); ok {
 		return startProcess(binary, binary, args, preloaded)
 	}
-	return startProcess(binary, binary+oldMark, args, environment)
+	return startProcess(binary, OldName(binary), args, environment)
 }
+
+// OldName returns a first argument for a server's process with which it looks ten minutes old to the Lockers of this program.
+func OldName(binary string) string { return binary + oldMark }
 
 // extraUptime makes up for the uptime of a server with a marked name, which INFO shows as its executable.
 func extraUptime(info string) (seconds int64) {

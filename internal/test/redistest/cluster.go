@@ -70,11 +70,9 @@ func OneShardClusterForTest(tb testing.TB) *Cluster {
 	return startCluster(tb, nil, 1, 1)
 }
 
-// StaggeredClusterForTest is ClusterForTest with a primary 0 that is the youngest by its uptime. Like NeedOldServers, it
-// skips the test unless all look minutes old.
+// StaggeredClusterForTest is ClusterForTest with a primary 0 that is the youngest by its uptime.
 func StaggeredClusterForTest(tb testing.TB) *Cluster {
 	tb.Helper()
-	NeedOldServers(tb)
 	older := ForTest(tb, Primaries-1, clusterMode...)
 	time.Sleep(2 * time.Second) // uptimes are whole seconds, and are not all read at the same instant
 	servers := append(ForTest(tb, 1, clusterMode...), older...)
