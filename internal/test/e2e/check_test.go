@@ -230,9 +230,8 @@ func TestRealServersCheckTellsOfARestart(t *testing.T) {
 	for i := range servers {
 		texts := of(checked(t, l, servers), i)
 		require.Len(t, texts, 1)
-		require.Contains(t, texts[0], "a new deployment")
+		require.Contains(t, texts[0], "ago: it has no vote until it has run for one TTL")
 	}
-	outlive(t, servers, 3*time.Second) // or the restart is part of the common start
 	require.NoError(t, servers[1].Kill())
 	require.NoError(t, servers[1].Restart())
 	eventually(t, func() bool { return l.Stats().Nodes[1].Restarts == 1 })

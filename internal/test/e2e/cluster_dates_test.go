@@ -75,7 +75,6 @@ func grantsEveryKind(t *testing.T, l *redlock.Locker, tag string) {
 // must allow that.
 func TestClusterGrantsEveryKindOfLockThroughoutARollingRestart(t *testing.T) {
 	t.Parallel()
-	redistest.NeedOldServers(t)
 	cluster := redistest.ReplicatedClusterForTest(t)
 	lockers := []*redlock.Locker{
 		openCluster(t, cluster),
@@ -83,7 +82,8 @@ func TestClusterGrantsEveryKindOfLockThroughoutARollingRestart(t *testing.T) {
 		deployment{clusterClients(cluster)["ReadOnly"]}.open(t, redlock.WithRestartGuard(redlock.GuardStrict)),
 	}
 	for _, i := range long.Size([]int{0, 0}, []int{0, 0, 1, 2}) {
-		holder, tag := openCluster(t, cluster), tagOn(cluster, i)
+		// A new Locker has not seen the earlier failovers, so its guard would wait until each primary has run for a TTL.
+		holder, tag := openCluster(t, cluster, redlock.WithRestartGuard(redlock.GuardOff)), tagOn(cluster, i)
 		held := take(t, holder, unused(tag))
 		require.NoError(t, holder.Close())
 		cluster.FailOver(i)
@@ -108,7 +108,6 @@ var prefixHook = hook.Pipeline(func(ctx context.Context, cmds []redis.Cmder, nex
 func TestClusterPausesTheSlotsOfARestartedPrimaryUnderAnyNameAndWhereverTheyMove(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	redistest.NeedOldServers(t)
 	cluster := redistest.ClusterForTest(t)
 	var name string // lies on primary 1, and with the prefix on primary 0
 	for name == "" || wire.Slot("app:"+name) >= wire.Slots/redistest.Primaries {
@@ -160,7 +159,6 @@ func TestClusterPausesTheSlotsOfARestartedPrimaryUnderAnyNameAndWhereverTheyMove
 func TestClusterPausesTheSourceOfAMoveWhoseTargetRestarts(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	redistest.NeedOldServers(t)
 	cluster, ctx := redistest.ClusterForTest(t), t.Context()
 	key := cluster.KeyOn(0, "key")
 	source, target := primaryOf(t, cluster, key), primaryOf(t, cluster, tagOn(cluster, 1))
@@ -184,7 +182,6 @@ func TestClusterPausesTheSourceOfAMoveWhoseTargetRestarts(t *testing.T) {
 func TestClusterPausesOnlyTheSlotsThatMoveWhenAShardJoins(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	redistest.NeedOldServers(t)
 	cluster := redistest.ClusterForTest(t)
 	l, first, second := openCluster(t, cluster), tagOn(cluster, 0), tagOn(cluster, 1)
 	joiner := cluster.AddPrimary(redistest.ForTest)

@@ -156,7 +156,6 @@ var earlyReplica = hook.Pipeline(func(ctx context.Context, cmds []redis.Cmder, n
 
 func TestClusterIsFollowedThroughARedirectionIfItsClientCannotReload(t *testing.T) {
 	t.Parallel()
-	redistest.NeedOldServers(t)
 	cluster := redistest.OneShardClusterForTest(t)
 	node, hook := withStuckReloads(t, cluster, "ClusterClient")
 	l := deployment{func() redis.UniversalClient {
@@ -215,7 +214,7 @@ func TestClusterGrantsTheFirstLockAlthoughAPrimaryAndTheFirstQuestionsHang(t *te
 		})
 		l := overClients(t, []redis.UniversalClient{client})
 		group.Go(func() {
-			_, err := l.TryAcquire(t.Context(), unused(tag), time.Hour)
+			_, err := l.TryAcquire(t.Context(), unused(tag), ampleTTL)
 			assert.NoError(t, err, kind)
 		})
 	}

@@ -61,7 +61,6 @@ func TestClusterOffersEverythingThroughEveryKindOfClient(t *testing.T) {
 func TestClustersAsThreeNodesOfferEverything(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	redistest.NeedOldServers(t)
 	var d deployment
 	var servers []*redistest.Server
 	for range 3 {
@@ -116,7 +115,6 @@ func forEachPrimary(t *testing.T, failover bool, happen func(cluster *redistest.
 func TestClusterPausesAShardAfterAPlannedFailoverBehindAWrapper(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	redistest.NeedOldServers(t)
 	cluster := redistest.ReplicatedClusterForTest(t)
 	failover := upset{happen: func() { cluster.FailOver(2) }, failover: true, hit: tagOn(cluster, 2), spared: tagOn(cluster, 0)}
 	isGuardedAgainst(t, failover, map[string]newClient{"wrapper": clusterClients(cluster)["wrapper"]})
@@ -125,7 +123,6 @@ func TestClusterPausesAShardAfterAPlannedFailoverBehindAWrapper(t *testing.T) {
 func TestClusterPausesTheShardOfAnyPrimaryThatCrashes(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	redistest.NeedOldServers(t)
 	forEachPrimary(t, true, func(cluster *redistest.Cluster, i int) {
 		cluster.Crash(i)
 		cluster.Promote(i)
@@ -135,7 +132,6 @@ func TestClusterPausesTheShardOfAnyPrimaryThatCrashes(t *testing.T) {
 func TestClusterPausesTheShardOfAnyPrimaryThatRestarts(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	redistest.NeedOldServers(t)
 	forEachPrimary(t, false, (*redistest.Cluster).Restart)
 }
 
@@ -152,7 +148,7 @@ func TestClusterServesTheKeysOfOtherPrimariesWhileOneIsDown(t *testing.T) {
 	for l, k := range held {
 		awaitOutageOfSlot(t, l, dead)
 		require.NoError(t, k.Renew(t.Context(), ampleTTL))
-		_, err := l.TryAcquire(t.Context(), unused(alive), time.Hour)
+		_, err := l.TryAcquire(t.Context(), unused(alive), ampleTTL)
 		require.NoError(t, err)
 	}
 }
@@ -161,7 +157,7 @@ func TestClusterServesTheKeysOfOtherPrimariesWhileOneIsDown(t *testing.T) {
 func awaitOutageOfSlot(t *testing.T, l *redlock.Locker, tag string) {
 	t.Helper()
 	eventually(t, func() bool {
-		_, err := l.TryAcquire(t.Context(), unused(tag), time.Hour)
+		_, err := l.TryAcquire(t.Context(), unused(tag), ampleTTL)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
 		return strings.Contains(err.Error(), "the primary of slot")
 	}, "the error names the slot")
@@ -224,7 +220,6 @@ func TestClusterIsNoCriticalFindingOfCheck(t *testing.T) {
 func TestClusterAsOneOfThreeNodesKeepsLocksExclusiveAndHeldThroughFailoversAndAMovingSlot(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	redistest.NeedOldServers(t)
 	cluster := redistest.ReplicatedClusterForTest(t)
 	kinds, tags := clusterClients(cluster), []string{tagOn(cluster, 0), tagOn(cluster, 1), tagOn(cluster, 2)}
 	w := startWorkload(t, []newClient{kinds["ClusterClient"], kinds["RouteRandomly"], kinds["wrapper"]}, tags)

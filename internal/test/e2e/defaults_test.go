@@ -61,14 +61,14 @@ func TestAServerASentinelSetAndAClusterWorkWithTheirDefaultSettings(t *testing.T
 			t.Parallel()
 			ctx, urls := t.Context(), []string{start(t)}
 			holder, waiter := openURLs(t, urls, redlock.WithFencing()), openURLs(t, urls)
-			k, err := holder.Acquire(ctx, "orders", ampleTTL, redlock.Wait(soon))
+			k, err := holder.Acquire(ctx, "orders", shortTTL, redlock.Wait(soon)) // the servers are new
 			require.NoError(t, err)
+			require.NoError(t, k.Renew(ctx, ampleTTL))
 			waited := world.Go(func() error {
 				nothing := func(context.Context, *redlock.Lock) error { return nil }
-				return waiter.Do(ctx, "orders", ampleTTL, nothing, redlock.Shared(), redlock.Wait(soon))
+				return waiter.Do(ctx, "orders", shortTTL, nothing, redlock.Shared(), redlock.Wait(soon))
 			})
 			eventually(t, func() bool { return waiter.Stats().Waiting == 1 })
-			require.NoError(t, k.Renew(ctx, ampleTTL))
 			require.NoError(t, k.Release(ctx))
 			require.NoError(t, <-waited)
 			require.Empty(t, holder.Stats().Nodes[0].Unguarded)
@@ -91,7 +91,7 @@ func TestAClusterOfOneServerIsReachedAtTheMappedPortOfItsURL(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, mapped.Addr(), primary.Options().Addr)
 
-	_, err = openURLs(t, []string{"redis+cluster://" + mapped.Addr()}).Acquire(t.Context(), "orders", ampleTTL, redlock.Wait(soon))
+	_, err = openURLs(t, []string{"redis+cluster://" + mapped.Addr()}).Acquire(t.Context(), "orders", shortTTL, redlock.Wait(soon))
 	require.NoError(t, err)
 }
 

@@ -153,7 +153,7 @@ func TestRealServersHoldALockWhoseNumberIsTooLarge(t *testing.T) {
 func TestRealServersKeepTheNumberOfAClockThatIsAhead(t *testing.T) {
 	t.Parallel()
 	servers := redistest.ForTest(t, 3)
-	const life = time.Hour
+	const life = 2 * time.Minute // the servers look older than three of these
 	l := settled(t, servers, 1, redlock.WithFencing(), redlock.WithFenceLife(life))[0]
 	lives := func(want time.Duration) {
 		t.Helper()

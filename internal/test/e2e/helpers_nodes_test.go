@@ -108,7 +108,7 @@ func (r *realNodes) atOnce(do func(*redistest.Server) error) {
 	require.NoError(r.t, errors.Join(errs...))
 }
 
-// settled opens lockers on servers that are no fresh deployment to them any more.
+// settled opens lockers on servers, and waits until the first of them gets locks.
 func settled(t *testing.T, servers []*redistest.Server, n int, opts ...redlock.Option) (lockers []*redlock.Locker) {
 	t.Helper()
 	for range n {

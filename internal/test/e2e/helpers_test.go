@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 	"github.com/redlock-go/redlock/internal/transport/address"
 )
@@ -23,13 +24,16 @@ var (
 	usual   = redlock.WithNodeTimeout(address.DefaultNodeTimeout)
 )
 
+// unannounced keeps the line about a long wait for young nodes out of the tests' output.
+var unannounced = seam.OnPause(func(time.Duration) {}).(redlock.Option)
+
 // soon is how long to wait for what must happen. Only a test that fails waits so long.
 const soon = 30 * time.Second
 
 // openURLs opens a patient locker, and closes it when the test ends.
 func openURLs(t *testing.T, urls []string, opts ...redlock.Option) *redlock.Locker {
 	t.Helper()
-	l, err := redlock.Open(urls, append([]redlock.Option{patient}, opts...)...)
+	l, err := redlock.Open(urls, append([]redlock.Option{patient, unannounced}, opts...)...)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, l.Close()) })
 	return l
@@ -38,7 +42,7 @@ func openURLs(t *testing.T, urls []string, opts ...redlock.Option) *redlock.Lock
 // overClients makes a patient locker over clients, and closes it when the test ends.
 func overClients(t *testing.T, clients []redis.UniversalClient, opts ...redlock.Option) *redlock.Locker {
 	t.Helper()
-	l, err := redlock.New(clients, append([]redlock.Option{patient}, opts...)...)
+	l, err := redlock.New(clients, append([]redlock.Option{patient, unannounced}, opts...)...)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() }) // a client may still wait on a dead connection
 	return l

@@ -111,7 +111,7 @@ func TestRealServersAllStoppedLossIsToldAndNothingHangs(t *testing.T) {
 	r := startReal(t, 5)
 	l := r.open(usual)
 	for _, opts := range [][]redlock.AcquireOption{nil, {redlock.AutoRenew()}} {
-		opts = append(opts, redlock.Wait(soon)) // nodes that are just old enough not to be a fresh deployment
+		opts = append(opts, redlock.Wait(soon)) // the nodes may have just been resumed
 		k, err := l.Acquire(t.Context(), "orders", 2*time.Second, opts...)
 		require.NoError(t, err)
 		resume := r.pause(t, r.servers...)

@@ -46,7 +46,7 @@ type slowRestart struct {
 	tag     string            // of keys on that primary
 	kinds   map[string]opener // of clients
 	holders []string          // the kinds whose locks must survive
-	pause   time.Duration     // from the end of loading to the first vote, at least
+	pause   time.Duration     // from the end of loading to the first vote under GuardBrief, at least
 }
 
 func (r slowRestart) run(t *testing.T) {
@@ -68,11 +68,16 @@ func (r slowRestart) run(t *testing.T) {
 
 	watch := startWatch()
 	loadedAfter := restartAndWatchLoading(t, r.primary)
-	for kind, open := range r.kinds {
-		rivals["new, "+kind] = open(t)
-		rivals["new with GuardBrief, "+kind] = open(t, briefGuard)
-	}
 	var group sync.WaitGroup
+	for kind, open := range r.kinds {
+		rivals["new with GuardBrief, "+kind] = open(t, briefGuard)
+		group.Go(func() {
+			t.Run("new, "+kind, func(t *testing.T) {
+				awaitGrant(t, open(t), r.tag, briefTTL)
+				require.GreaterOrEqual(t, time.Since(watch.begin), briefTTL)
+			})
+		})
+	}
 	for name, l := range rivals {
 		group.Go(func() {
 			t.Run(name, func(t *testing.T) {
@@ -144,7 +149,6 @@ func slowRestartIn(t *testing.T, cluster *redistest.Cluster, holders ...string) 
 func TestClusterKeepsTheHoldersOfAPrimaryThatLoadsDataAndVotesAfterTheyHaveRestored(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	redistest.NeedOldServers(t)
 	slowRestartIn(t, redistest.ReplicatedClusterForTest(t), "Cluster URL", "wrapper").run(t)
 }
 
@@ -166,7 +170,6 @@ func TestClusterThatAllowsReadsWhileItIsDownHasTheSamePause(t *testing.T) {
 func TestClusterEndsAHolderThatFindsAnotherTokenAfterALoad(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	redistest.NeedOldServers(t)
 	cluster := redistest.ClusterForTest(t)
 	primary, key := cluster.Primary(0), tagOn(cluster, 0)
 	needs(t, primary, 7, 0, "settings for slow loading")

@@ -19,11 +19,11 @@ import (
 
 // The tests here try a few quick cases. On a quiet machine they can try each kind of start and restart:
 //
-//	LIMITS=1 go test -v -count 10 -parallel 8 -run 'Together|RollingRestart' ./internal/test/e2e
+//	LIMITS=1 go test -v -count 10 -parallel 8 -run 'Together|RollingRestart|Fresh' ./internal/test/e2e
 
 // asNewProcess makes one attempt through a Locker that has never met the nodes. A granted key is left to its TTL.
-func asNewProcess(ctx context.Context, urls []string, key string, ttl time.Duration) error {
-	l, err := redlock.Open(urls, redlock.WithNodeTimeout(min(ttl/2, 2*time.Second)))
+func asNewProcess(ctx context.Context, urls []string, key string, ttl time.Duration, mode redlock.GuardMode) error {
+	l, err := redlock.Open(urls, redlock.WithNodeTimeout(min(ttl/2, 2*time.Second)), redlock.WithRestartGuard(mode), unannounced)
 	if err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func asNewProcess(ctx context.Context, urls []string, key string, ttl time.Durat
 
 // besiege lets new processes ask for the held keys in turn, and fails the test if one gets a key. The function that
 // it returns waits for their answers and counts them.
-func (r *realNodes) besiege(ttl time.Duration, held ...*redlock.Lock) (end func() int32) {
+func (r *realNodes) besiege(mode redlock.GuardMode, ttl time.Duration, held ...*redlock.Lock) (end func() int32) {
 	every := 20 * time.Millisecond
 	if !isQuiet() {
 		every *= 10 // so many new connections would starve the tests beside this one
@@ -46,7 +46,7 @@ func (r *realNodes) besiege(ttl time.Duration, held ...*redlock.Lock) (end func(
 		for i := 0; sleep(ctx, every); i++ {
 			k := held[i%len(held)]
 			running.Go(func() {
-				err := asNewProcess(r.t.Context(), redistest.URLs(r.servers), k.Key(), ttl)
+				err := asNewProcess(r.t.Context(), redistest.URLs(r.servers), k.Key(), ttl, mode)
 				assert.ErrorIs(r.t, err, redlock.ErrNotAcquired, "the holder has %v left (%v)", k.Validity(), k.Err())
 				asked.Add(1)
 			})
@@ -57,20 +57,21 @@ func (r *realNodes) besiege(ttl time.Duration, held ...*redlock.Lock) (end func(
 	return end
 }
 
-// survivesPowerCut checks that k stays its holder's alone, and that a free key is granted within 3 s.
+// survivesPowerCut checks that k stays its holder's alone, and that a free key is granted within 3 s. The rivals have
+// GuardBrief, so only the restore protects k.
 func (r *realNodes) survivesPowerCut(k *redlock.Lock, ttl, down time.Duration) {
 	t := r.t
 	r.atOnce((*redistest.Server).Kill)
 	lead := min(down, 700*time.Millisecond) // earlier processes would give up before any node is back
 	time.Sleep(down - lead)
-	endSiege := r.besiege(ttl, k)
+	endSiege := r.besiege(redlock.GuardBrief, ttl, k)
 	time.Sleep(lead)
 	r.atOnce((*redistest.Server).Restart)
 	watch := startWatch()
-	require.NoError(t, asNewProcess(t.Context(), redistest.URLs(r.servers), "free", ttl))
+	require.NoError(t, asNewProcess(t.Context(), redistest.URLs(r.servers), "free", ttl, redlock.GuardBrief))
 	served := time.Since(watch.begin)
 	require.Less(t, watch.took(), 3*time.Second)
-	require.ErrorIs(t, asNewProcess(t.Context(), redistest.URLs(r.servers), k.Key(), ttl), redlock.ErrHeld)
+	require.ErrorIs(t, asNewProcess(t.Context(), redistest.URLs(r.servers), k.Key(), ttl, redlock.GuardBrief), redlock.ErrHeld)
 	t.Logf("a free key after %v; %d new processes refused", served.Round(time.Millisecond), endSiege())
 	require.NoError(t, k.Err())
 	eventually(t, func() bool { return r.storing(k) == len(r.servers) }) // our clients may hold dead connections
@@ -153,13 +154,13 @@ func rollingRestart(t *testing.T, nodes int, gap time.Duration) {
 	ttl := time.Duration(nodes/2)*gap + 10*time.Second // a majority is too young for 10 s after the last restart
 	r := startReal(t, nodes)
 	held := []*redlock.Lock{r.hold(r.open(), "orders", ttl, true), r.hold(r.open(), "invoices", 2*time.Minute, false)}
-	endSiege := r.besiege(ttl, held...)
+	endSiege := r.besiege(redlock.GuardStrict, ttl, held...) // under GuardAuto they would wait, and not ask
 	restartEmpty(t, r.servers[0])
 	for _, s := range r.servers[1:] {
 		time.Sleep(gap)
 		restartEmpty(t, s)
 	}
-	l := r.open()
+	l := r.open(redlock.WithRestartGuard(redlock.GuardStrict))
 	_, err := l.TryAcquire(t.Context(), "free", ttl)
 	require.ErrorIs(t, err, redlock.ErrNoQuorum)
 	t.Log(err)
@@ -178,28 +179,30 @@ func rollingRestart(t *testing.T, nodes int, gap time.Duration) {
 	}
 }
 
-// A new deployment refuses no first call, whatever its age and the TTL.
-func TestRealServersThatWereStartedTogetherServeTheFirstCall(t *testing.T) {
+// Whatever the age of the servers, a first call is not refused, and is served once they have run for its TTL.
+func TestFreshServersGrantAFirstLockAfterItsTTL(t *testing.T) {
 	t.Parallel()
 	ages, every := 10*time.Second, 70*time.Millisecond
 	ttls := []time.Duration{
-		100 * time.Millisecond, 300 * time.Millisecond, time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second, time.Minute,
+		100 * time.Millisecond, 300 * time.Millisecond, time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second,
 	}
 	if !isQuiet() {
 		// A round gets a quarter of its TTL, so short ones need a quiet machine, or the virtual time of package api.
-		ages, every, ttls = 3*time.Second, 140*time.Millisecond, []time.Duration{8 * time.Second, time.Minute}
+		ages, every, ttls = 3*time.Second, 140*time.Millisecond, []time.Duration{shortTTL}
 	}
 	for _, n := range []int{1, 3, 5} {
 		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {
 			t.Parallel()
+			beforeStart := time.Now()
 			urls := redistest.URLs(redistest.FreshForTest(t, n))
 			var calls sync.WaitGroup
 			for i, begin := 0, time.Now(); time.Since(begin) < ages; i++ {
 				age, ttl := time.Since(begin), ttls[i%len(ttls)]
 				calls.Go(func() {
 					watch := startWatch()
-					assert.NoError(t, asNewProcess(t.Context(), urls, fmt.Sprint("key", i), ttl), "%v old, ttl %v", age, ttl)
-					assert.Less(t, watch.took(), 3*time.Second)
+					assert.NoError(t, asNewProcess(t.Context(), urls, fmt.Sprint("key", i), ttl, redlock.GuardAuto), "%v old, ttl %v", age, ttl)
+					assert.Greater(t, time.Since(beforeStart), ttl)
+					assert.Less(t, watch.took(), max(ttl-age, 0)+3*time.Second) // uptimes are in whole seconds
 				})
 				time.Sleep(every)
 			}

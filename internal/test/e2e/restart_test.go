@@ -2,8 +2,8 @@ package e2e
 
 import (
 	"errors"
-	"maps"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -18,6 +18,9 @@ import (
 const (
 	// longTTL outlasts any test, so a lock that ends or a key that is granted again is always a fault.
 	longTTL = 4 * time.Minute
+
+	// shortTTL is quickly sat out, but ends clearly later than the pause of GuardBrief.
+	shortTTL = 5 * time.Second
 
 	// apart is enough time between two starts for a Locker to tell them apart on any server.
 	apart = 5 * time.Second
@@ -38,18 +41,23 @@ func (r *realNodes) abandon(ttl time.Duration, keys ...string) (until time.Time)
 // grantedOnlyAfter lets each Locker ask for its key until it gets it, which must be after until.
 func grantedOnlyAfter(t *testing.T, until time.Time, ttl time.Duration, byKey map[string]*redlock.Locker) {
 	t.Helper()
-	waiting := maps.Clone(byKey)
-	for begin := time.Now(); len(waiting) > 0; time.Sleep(10 * time.Millisecond) {
-		for key, l := range waiting {
-			if _, err := l.TryAcquire(t.Context(), key, ttl); err != nil {
-				require.ErrorIs(t, err, redlock.ErrNotAcquired)
-				require.Less(t, time.Since(begin), ttl+soon, "the nodes never vote again: %v", err)
-				continue
-			}
-			require.Negative(t, time.Until(until), "two holders of %q", key)
-			delete(waiting, key)
-		}
+	var group sync.WaitGroup // all ask at once, because a call of a new Locker waits
+	for key, l := range byKey {
+		group.Go(func() {
+			t.Run(key, func(t *testing.T) {
+				for begin := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+					_, err := l.TryAcquire(t.Context(), key, ttl)
+					if err == nil {
+						break
+					}
+					require.ErrorIs(t, err, redlock.ErrNotAcquired)
+					require.Less(t, time.Since(begin), ttl+soon, "the nodes never vote again: %v", err)
+				}
+				require.Negative(t, time.Until(until), "two holders")
+			})
+		})
 	}
+	group.Wait()
 }
 
 func TestTwoOfThreeNodesRestartedEmptyGrantNoHeldKey(t *testing.T) {
@@ -81,7 +89,6 @@ func TestTwoOfThreeNodesRestartedEmptyGrantNoHeldKey(t *testing.T) {
 func TestNodesRestartedEmptyVoteAgainOnceTheirLocksAreOver(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	const ttl = 5 * time.Second
 	r := startReal(t, 3)
 	outlive(t, r.servers, apart)
 	lockers := map[string]*redlock.Locker{"of an old Locker": r.open()}
@@ -89,27 +96,26 @@ func TestNodesRestartedEmptyVoteAgainOnceTheirLocksAreOver(t *testing.T) {
 	// Nodes tell their age as the difference of two whole seconds: one that starts late in a second
 	// and is asked early in the next says that it is a second old.
 	sleepUntilPast(700 * time.Millisecond)
-	until := r.abandon(ttl, "of an old Locker", "of a new Locker")
+	until := r.abandon(shortTTL, "of an old Locker", "of a new Locker")
 	restartEmpty(t, r.servers[:2]...)
 	sleepUntilPast(100 * time.Millisecond)
 	lockers["of a new Locker"] = r.open()
-	grantedOnlyAfter(t, until, ttl, lockers)
+	grantedOnlyAfter(t, until, shortTTL, lockers)
 }
 
-func TestNodesRestartedSecondsAfterTheirFirstStartAreNoNewDeployment(t *testing.T) {
+// Neither a lone server nor loopback is an exception, and the holder restores nothing.
+func TestALoneServerThatHasCrashedGivesNoRivalToAnAbandonedLock(t *testing.T) {
 	t.Parallel()
-	sleepUntilPast(50 * time.Millisecond) // early in a second: their whole seconds are fewer than their true age
-	r := &realNodes{t: t, servers: redistest.FreshForTest(t, 3)}
-	needs(t, r.servers[0], 7, 0, "time in µs beside its uptime, so starts 3 s apart look alike")
-	time.Sleep(3400 * time.Millisecond)
-	r.abandon(longTTL, "orders")
-	restartEmpty(t, r.servers[:2]...)
-	_, err := r.open().TryAcquire(t.Context(), "orders", longTTL)
-	require.ErrorIs(t, err, redlock.ErrNoQuorum)
-	require.ErrorContains(t, err, "and may have forgotten keys")
+	r := startReal(t, 1)
+	lockers := map[string]*redlock.Locker{"of an old Locker": r.open()}
+	require.NoError(t, r.hold(lockers["of an old Locker"], "warm", shortTTL, false).Release(t.Context()))
+	until := r.abandon(shortTTL, "of an old Locker", "of a new Locker")
+	restartEmpty(t, r.servers...)
+	lockers["of a new Locker"] = r.open()
+	grantedOnlyAfter(t, until, shortTTL, lockers)
 }
 
-// No Locker that is opened after a rolling restart may take the nodes for a new deployment.
+// A Locker that is opened after a rolling restart has only the nodes' uptimes to go by.
 func TestRealServersThatAreRestartedInTurnGrantNoHeldKey(t *testing.T) {
 	long.Test(t)
 	t.Parallel()

@@ -161,7 +161,6 @@ func TestSentinelSetHasNoVoteForAWhileAfterItsPrimaryHasCrashed(t *testing.T) {
 func TestSentinelSetAsOneOfThreeNodesKeepsLocksExclusiveAndHeldThroughFailovers(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	redistest.NeedOldServers(t)
 	set := redistest.SentinelSetForTest(t)
 	w := startWorkload(t, slices.Collect(maps.Values(sentinelClients(t, set))), []string{"{a}", "{b}"})
 	set.FailOver()

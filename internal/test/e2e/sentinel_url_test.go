@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -41,7 +42,7 @@ func TestSentinelURLLeavesTheFormerPrimaryWithOnlyTheRightToAsk(t *testing.T) {
 	eventually(t, func() bool { return primary.Get(t.Context(), "held").Val() == held.Token() }, "the key is restored")
 }
 
-func TestSentinelURLMakesANewLockerWaitForRestoresAfterAFailover(t *testing.T) {
+func TestSentinelURLMakesANewLockerGiveHoldersATTLAfterAFailover(t *testing.T) {
 	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
 	set.FailOver()
@@ -55,11 +56,19 @@ func TestSentinelURLMakesANewLockerWaitForRestoresAfterAFailover(t *testing.T) {
 			named = since
 		}
 	}
-	take(t, openURLs(t, []string{set.URL()}), "free")
-	require.GreaterOrEqual(t, time.Since(named), guard.Grace)
+	brief, auto := openURLs(t, []string{set.URL()}, briefGuard), openURLs(t, []string{set.URL()})
+	var briefCall sync.WaitGroup
+	defer briefCall.Wait()
+	briefCall.Go(func() {
+		_, err := brief.TryAcquire(t.Context(), "brief", ampleTTL)
+		assert.NoError(t, err)
+		assert.GreaterOrEqual(t, time.Since(named), guard.Grace, "the pause of GuardBrief")
+	})
+	_, err := auto.TryAcquire(t.Context(), "auto", shortTTL)
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, time.Since(named), shortTTL)
 }
 
-// A single server would vote after two seconds.
 func TestSentinelURLWaitsATTLForAPrimaryThatHasRestarted(t *testing.T) {
 	t.Parallel()
 	set := redistest.SentinelSetForTest(t)

@@ -182,7 +182,6 @@ func offersEverythingThrough(t *testing.T, kinds map[string]newClient, servers [
 		t.Run(name+" alone", func(t *testing.T) { offersEverything(t, deployment{node}, servers) })
 		t.Run(name+" beside a server", func(t *testing.T) {
 			long.Test(t)
-			redistest.NeedOldServers(t)
 			offersEverything(t, deployment{node, plainNode(plain)}, append(servers, plain))
 		})
 	}
