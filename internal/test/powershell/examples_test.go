@@ -138,9 +138,10 @@ func TestPowerShellExamples(t *testing.T) {
 	})
 }
 
-// prepareJob gives the machine a node, and a job that creates the file "done".
+// prepareJob gives the machine a node, and a job that creates the file "done". The guard is off, because without a C
+// compiler the command sees a new server, on which the examples' TTLs mean minutes of waiting.
 func (m *machine) prepareJob() {
-	m.write(configFile, "node-timeout: 2s\nnodes: "+redistest.ForTest(m.t, 1)[0].Addr())
+	m.write(configFile, "node-timeout: 2s\nrestart-guard: off\nnodes: "+redistest.ForTest(m.t, 1)[0].Addr())
 	m.write("deploy.ps1", `[IO.File]::WriteAllText("$env:MACHINE/done", '')`)
 }
 
