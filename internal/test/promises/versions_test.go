@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
 // version names a folder in $PROMISES, which has the source in src and the programs beside it.
@@ -27,6 +29,7 @@ func needsRelease(t *testing.T) {
 		t.Skip("run by .ci/run promises")
 	}
 	t.Parallel()
+	redistest.NeedOldServers(t)
 }
 
 func (v version) path(name string) string {
