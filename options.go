@@ -169,6 +169,9 @@ const (
 	// is a TryAcquire or has a shorter Wait. If that takes over 2 s, the Locker logs one line, by slog.Default if there is no
 	// WithLogger. A call waits only if the pause ends within 65 s after Open or New, before the deadline of its ctx, and within
 	// a quarter of its MinHold, and if fewer than 1,000 calls are waiting. A call with [Scheduled] retries instead.
+	//
+	// Acquire and Do otherwise retry within their own time limit. In a pause, they try only once if 2,000 calls are waiting,
+	// unless they have no limit.
 	GuardAuto GuardMode = iota
 
 	// GuardStrict is like GuardAuto, but no call waits for young nodes. Its guard window also

@@ -340,6 +340,22 @@ func TestOnlyAThousandCallsWaitForYoungNodes(t *testing.T) {
 	})
 }
 
+func TestBeyondTwoThousandWaitingCallsOnlyThoseWithoutALimitWait(t *testing.T) {
+	runYoung(t, 1, func(t *testing.T, w *world.World) {
+		w.Nodes[0].StartedAgo(pauseTTL) // leaves about a second
+		l, acquire := w.Open(unlogged), (*redlock.Locker).Acquire
+		var calls []chan error
+		for i := range 2 * mostPausing {
+			calls = append(calls, startCall(t.Context(), acquire, l, strconv.Itoa(i), redlock.Wait(time.Minute)))
+		}
+		time.Sleep(100 * time.Millisecond)
+		require.ErrorIs(t, <-startCall(t.Context(), acquire, l, "patient", redlock.Wait(time.Minute)), redlock.ErrNoQuorum)
+		for _, call := range append(calls, startCall(t.Context(), acquire, l, "standby", redlock.WaitForever())) {
+			require.NoError(t, <-call)
+		}
+	})
+}
+
 func TestAScheduledJobRetriesThroughAPauseWithinAQuarterOfItsHold(t *testing.T) {
 	for minHold, runs := range map[time.Duration]bool{90 * time.Second: true, 80 * time.Second: false} {
 		runYoung(t, 1, func(t *testing.T, w *world.World) {
