@@ -30,7 +30,7 @@ type sighting struct {
 func newLocker(c *cluster) *locker {
 	l := &locker{cluster: c, owners: map[*slot]*shard{}}
 	settings := guard.Settings{Strict: true, Allowance: func(d time.Duration) time.Duration { return d / 100 }}
-	l.guard = guard.New(settings, []string{"cluster"}, l.now(), 0)
+	l.guard = guard.New(settings, []string{"cluster"}, l.now())
 	return l
 }
 
