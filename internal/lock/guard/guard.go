@@ -137,6 +137,16 @@ func (g *Guard) StartedAlone(node int) bool {
 	return false
 }
 
+// AwaitsNews reports whether another node has not answered since this one started, and so may yet show that it started alone.
+func (g *Guard) AwaitsNews(node int) bool {
+	for i := range g.heard {
+		if i != node && !g.Identity(node).Started.Over(g.lastHeard(i)) {
+			return true
+		}
+	}
+	return false
+}
+
 // StartedSince reports whether the node may have started, and lost its keys, after then.
 func (g *Guard) StartedSince(node int, then clock.Instant) bool {
 	n := g.Identity(node)

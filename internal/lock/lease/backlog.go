@@ -102,5 +102,5 @@ func (l *Lease) noteRestore(i int, run int32, stored bool) {
 	if !stored {
 		l.on[i].missed = max(l.on[i].missed, run)
 	}
-	l.checkGaps()
+	l.checkKnownGaps()
 }

@@ -109,8 +109,23 @@ func (l *Lease) noteGap(i int, outcome wire.Outcome, needed clock.Instant) {
 	}
 }
 
-// checkGaps ends the lease if a quorum of the nodes has a gap. It is called after each try to restore, when a failed restore
-// becomes overdue, and after each renewal. It reports whether a quorum has the token and no gap.
+// checkKnownGaps is checkGaps for when no success is about to be reported, so that the verdict on a late restore can wait. A holder
+// that was paused meets its near nodes first, and must not lose its lock before a distant one has told that it never restarted.
+func (l *Lease) checkKnownGaps() {
+	g, known := l.nodes.Guard, 0
+	for i := range l.on {
+		token := l.restorationOn(i)
+		mayBeCleared := token == late && !g.Brief && !g.Identity(i).Replaced && g.AwaitsNews(i)
+		if l.isGap(i, token) && !mayBeCleared {
+			known++
+		}
+	}
+	if known >= l.nodes.Quorum {
+		l.checkGaps()
+	}
+}
+
+// checkGaps ends the lease if a quorum of the nodes may have a gap. It reports whether a quorum has the token and no gap.
 func (l *Lease) checkGaps() (isSound bool) {
 	gaps, sound := 0, 0
 	for i, p := range l.on {

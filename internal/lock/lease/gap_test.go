@@ -75,6 +75,14 @@ func (s restartStory) restartedAlone(i int, answers ...node.Answer) {
 }
 func (s restartStory) failedOver(i int, answers ...node.Answer) { s.meetLate(i, time.Hour, answers) }
 
+func (s restartStory) restartedTogether(nodes ...int) {
+	s.pass(10 * time.Second)
+	for _, i := range nodes {
+		s.meet(i, 5*time.Second)
+		s.restore(i, foundFree)
+	}
+}
+
 func (s restartStory) meetLate(i int, age time.Duration, answers []node.Answer) {
 	s.pass(10 * time.Second)
 	s.meet(i, age)
@@ -135,6 +143,20 @@ func TestALockIsLostOnlyIfARivalMayHaveHadAQuorumOfItsRestartedNodes(t *testing.
 			s.restartedAlone(1, foundFree)
 			s.renewOn(0, 1)
 		}, nil},
+		{"two restarts at once, and a distant node that tells only after the restores that it has kept running", func(s restartStory) {
+			s.restartedTogether(0, 1)
+			s.nodes.Guard.Heard(2, *s.now)
+			s.renewOn(0, 1)
+		}, nil},
+		{"the distant node tells that it has restarted too", func(s restartStory) {
+			s.restartedTogether(0, 1)
+			s.meet(2, 5*time.Second)
+			s.restore(2, foundFree)
+		}, ErrLost},
+		{"a renewal would succeed before the distant node has told", func(s restartStory) {
+			s.restartedTogether(0, 1)
+			s.renewOn(0, 1)
+		}, ErrLost},
 		{"a rival has got the key on both all the same", func(s restartStory) {
 			s.restartedAlone(0, foundRival)
 			s.restartedAlone(1, foundRival)

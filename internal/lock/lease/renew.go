@@ -155,7 +155,9 @@ func (l *Lease) applyRenewal(e *extension) {
 	defer l.mu.Unlock()
 	r, now := &e.round, l.nodes.Now()
 	l.checkTime(now) // even a won round cannot save a lease whose validity has ended meanwhile
-	if isSound := l.checkGaps(); isSound && r.Won() {
+	if !r.Won() {
+		l.checkKnownGaps()
+	} else if isSound := l.checkGaps(); isSound {
 		l.forgetGaps()
 	}
 	switch {

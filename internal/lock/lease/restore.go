@@ -141,7 +141,7 @@ func (t *Table) endUnrestored(n *nodeset.Node, run int32, leases []*Lease) {
 	}
 	for _, l := range leases {
 		l.mu.Lock()
-		l.checkGaps()
+		l.checkKnownGaps()
 		l.mu.Unlock()
 	}
 }
