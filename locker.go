@@ -57,7 +57,8 @@ type Locker struct {
 // is retried in the background and is not an error, so call [Locker.Ping] to test the connection.
 //
 // Open fails if there are no URLs, if a URL or an option is invalid, or if two URLs lead to the
-// same address. Errors show no more of a URL than host, port, master_name and the name of a faulty parameter.
+// same address. It also refuses host:port beside a URL with TLS; write redis:// if that mix is intended.
+// Errors show no more of a URL than host, port, master_name and the name of a faulty parameter.
 // Close the Locker to free its connections and goroutines.
 //
 // [distant node]: https://github.com/redlock-go/redlock/blob/main/docs/nodes.md#a-distant-node
@@ -95,8 +96,8 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 // on a goroutine of its own.
 //
 // New fails if there are no clients, if an option is invalid, or if two clients are the same or
-// have the same address. A nil client and a Ring of several servers are refused too. Close the
-// Locker before the clients.
+// have the same address. A nil client is refused too, and so is a Ring of several servers, even in a
+// type that embeds *redis.Ring. Close the Locker before the clients.
 //
 // [settings and limits]: https://github.com/redlock-go/redlock/blob/main/docs/sentinel-cluster.md#through-a-client
 func New(clients []redis.UniversalClient, opts ...Option) (*Locker, error) {

@@ -9,14 +9,16 @@ import (
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 )
 
-func TestAVariableInTheConfigFileIsUsedLiterallyWithAWarning(t *testing.T) {
+func TestAPrefixWithAVariableIsRefusedInTheConfigFileButNotAsAFlag(t *testing.T) {
 	servers, i := embedded(t, 1)
 	for _, prefix := range []string{"${APP}", "$APP:", "a-$app-", "$(APP)", "%APP%:", "{{ .Values.app }}"} {
 		put(t, prefix+"job", "me", 0, servers...)
 		file := fileWith(t, "node-timeout: 3s\nprefix: '"+prefix+"'")
 		got := i.run(t, "release", "job", "--token", "me", "--config", file)
+		assert.Equal(t, cli.ExitUsage, got.status)
+		assert.Contains(t, got.err, "config file "+file+": line 2: prefix: the value seems to have a variable")
+		got = i.run(t, "release", "job", "--token", "me", "--config", file, "--prefix", prefix)
 		assert.Zero(t, got.status, got.err)
-		assert.Contains(t, got.err, "warning: config file "+file+": line 2: prefix: the value is used literally")
 	}
 }
 
@@ -25,7 +27,7 @@ func TestOnlyVariablesInSettingsThatAreUsedCauseAWarning(t *testing.T) {
 	for line, warns := range map[string]bool{
 		"password: ${HUNTER}": true, "password: $HUNTER": true, "username: $hunter": true,
 		"sni: ${HUNTER}.example":              true,
-		"nodes: redis://:$HUNTER@127.0.0.1:1": true, "nodes: ${HUNTER}:6379": true, "prefix: $HUNTER": true,
+		"nodes: redis://:$HUNTER@127.0.0.1:1": true, "nodes: ${HUNTER}:6379": true,
 		"password: a$HUNTER%b%": false, "password: $hunter": false, "prefix: '{app}:5$:9%'": false,
 		"nodes: redis://:%C3%A4$HUNTER@127.0.0.1:1": false, "prefix: a # or ${APP}": false,
 	} {
@@ -33,6 +35,7 @@ func TestOnlyVariablesInSettingsThatAreUsedCauseAWarning(t *testing.T) {
 		args := []string{"status", "job", "--restart-guard=none", "--config", fileWith(t, line)}
 		got := invocation{}.run(t, args...)
 		assert.Equal(t, warns, strings.Contains(got.err, "warning"), "%s: %s", line, got.err)
+		assert.NotContains(t, got.err, "seems to have a variable")
 		assert.NotContains(t, strings.ToLower(got.err), "hunter")
 		assert.NotContains(t, invocation{env: overrides}.run(t, append(args, "--prefix=", "--sni=a")...).err, "warning")
 	}

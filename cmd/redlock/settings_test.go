@@ -91,9 +91,35 @@ func TestAVariableThatIsNamedLikeAFlagGetsAWarningUnlessItIsRead(t *testing.T) {
 	_, i := embedded(t, 1)
 	i.env["REDLOCK_KEY"], i.env["REDLOCK_FENCE"] = "outer", "7"
 	assert.NotContains(t, i.run(t, "acquire", "a", "--ttl", "1m").err, "warning")
+	i.env["REDLOCK_OWNER"], i.env["REDLOCK_TLS"] = "me", "false"
+	got := i.run(t, "acquire", "b", "--ttl", "1m")
+	assert.Zero(t, got.status, got.err)
+	assert.Contains(t, got.err, "warning: REDLOCK_OWNER is set, but redlock does not read it; give --owner")
+	assert.NotContains(t, i.run(t, "acquire", "c", "--ttl", "1m", "--owner", "me").err, "REDLOCK_OWNER")
+}
+
+func TestAnUnreadVariableIsRefusedIfItIsUnsafeToIgnore(t *testing.T) {
+	for variable, value := range map[string]string{
+		"REDLOCK_PREFIX": "app:", "REDLOCK_MAX_TTL": "1h", "REDLOCK_MIN_HOLD": "5m", "REDLOCK_TLS": "1", "REDLOCK_CACERT": "ca.pem",
+	} {
+		servers, i := embedded(t, 1)
+		i.env[variable] = value
+		got := i.run(t, "run", "job", "--", "true")
+		assert.Equal(t, cli.ExitUsage, got.status, variable)
+		assert.Contains(t, got.err, variable+" is set, but redlock does not read it; give --")
+		assert.Zero(t, servers[0].CommandCount())
+	}
+}
+
+func TestAnUnreadPrefixIsRefusedUnlessAFlagOrTheFileSettlesIt(t *testing.T) {
+	_, i := embedded(t, 1)
 	i.env["REDLOCK_PREFIX"] = "app:"
-	assert.Contains(t, i.run(t, "status", "a").err, "REDLOCK_PREFIX is set, but redlock does not read it; give --prefix")
-	assert.NotContains(t, i.run(t, "status", "a", "--prefix", "app:").err, "warning")
+	assert.Equal(t, cli.ExitUsage, i.run(t, "acquire", "a", "--ttl", "1m").status)
+	got := i.run(t, "check")
+	assert.Contains(t, got.err, "REDLOCK_PREFIX is set")
+	assert.Empty(t, got.out)
+	assert.Zero(t, i.run(t, "acquire", "a", "--ttl", "1m", "--prefix=").status)
+	assert.Zero(t, i.run(t, "acquire", "a", "--ttl", "1m", "--config", fileWith(t, "prefix: 'app:'")).status)
 }
 
 func TestTheURLOfAServiceWorksAsItIs(t *testing.T) {
@@ -158,45 +184,46 @@ func TestAMarkIsTakenWhereverNodesAreGiven(t *testing.T) {
 	}
 }
 
-func TestASplitListOfNodesIsRefusedOrWarnedOf(t *testing.T) {
+func TestASplitListOfNodesIsRefused(t *testing.T) {
 	servers, _ := embedded(t, 3)
 	addresses := strings.NewReplacer("A", servers[0].Addr(), "B", servers[1].Addr(), "C", servers[2].Addr())
-	const split, part = "the list is split at a blank", "a key looks like a part of --nodes"
+	const split = "split at a blank.*put them before --nodes"
 	for _, c := range []struct{ variable, line, want string }{
 		{"", "--nodes A, B, C job", split},
 		{"", "--nodes A, B,C job", split},
 		{"", "--nodes A,B, C,A job", split},
 		{"", "--nodes A,B, C job", split},
-		{"", "--nodes A,B,C, 192.0.2.1:80,443 job", part},
-		{"", "--nodes A B,C job", part},
-		{"", "--nodes A,B,C A,B job", part},
-		{"", "--nodes A,B,C, 192.0.2.1 192.0.2.2", part},
-		{"", "--nodes A --nodes B,C job", "only the last --nodes counts"},
+		{"", "--nodes A,B,C, 192.0.2.1:80,443 job", split},
+		{"", "--nodes A B,C job", split},
+		{"", "--nodes A,B,C A,B job", split},
+		{"", "--nodes A,B,C, 192.0.2.1 192.0.2.2", split},
+		{"", "--nodes A --nodes B,C job", "--nodes: is given more than once"},
 		{"", "--nodes A ,B ,C job", split},
 		{"", "job --nodes A ,B ,C", split},
 		{"", "192.0.2.1 --nodes A ,B ,C", split},
-		{"", "--nodes A,B,C job , other", "counts as part of its name"},
-		{"", "--nodes A,B, job 192.0.2.1", "--nodes ends in a comma"},
-		{"", "--nodes A localhost:1 C job", part},
-		{"", "--nodes A 127.0.0.1:1/2 job", part},
-		{"", "--nodes A localhost C job", part},
-		{"", "--nodes A and redis://B job", part},
-		{"", "--nodes A 192.0.2.1:1; job", part},
-		{"", "--nodes A localhost 192.0.2.1:80 job", part},
-		{"", "--nodes A localhost ,C job", part},
-		{"", "--nodes A 192.0.2.1: 192.0.2.2: job", part},
-		{"", "--nodes redis://A, redis:backup db:backup", "--nodes ends in a comma"},
+		{"", "--nodes A,B,C job , other", split},
+		{"", "job , other --nodes A,B,C", "counts as part of its name"},
+		{"", "--nodes A,B, job 192.0.2.1", "--nodes: ends in a comma"},
+		{"", "--nodes A localhost:1 C job", split},
+		{"", "--nodes A 127.0.0.1:1/2 job", split},
+		{"", "--nodes A localhost C job", split},
+		{"", "--nodes A and redis://B job", split},
+		{"", "--nodes A 192.0.2.1:1; job", split},
+		{"", "--nodes A localhost 192.0.2.1:80 job", split},
+		{"", "--nodes A localhost ,C job", split},
+		{"", "--nodes A 192.0.2.1: 192.0.2.2: job", split},
+		{"", "--nodes redis://A, redis:backup db:backup", "--nodes: ends in a comma"},
 		{"", "--nodes redis://A redis:backup db:backup", "^$"},
 		{"", "--nodes A deploy 192.0.2.1 192.0.2.2", "^$"},
 		{"", "--nodes A order:42 192.0.2.1", "^$"},
 		{"", "192.0.2.1 192.0.2.2 --nodes A", "^$"},
-		{"", "--nodes A,B,C, localhost:1,localhost:2 job", part},
+		{"", "--nodes A,B,C, localhost:1,localhost:2 job", split},
 		{"", "--nodes A,B,C, 127.0.0.1:1,127.0.0.1:2 job", split},
 		{"", "job --nodes A, redis://:s3cret@C", split},
 		{"", "--nodes A, second, third job", split},
-		{"", "--nodes A B C job", part},
-		{"", "--nodes A --nodes B --nodes C job", "only the last --nodes counts"},
-		{"", "--nodes A, second job", "--nodes ends in a comma"},
+		{"", "--nodes A B C job", split},
+		{"", "--nodes A --nodes B --nodes C job", "--nodes: is given more than once"},
+		{"", "--nodes A, second job", "--nodes: ends in a comma"},
 		{"A,B,", "job", "REDLOCK_NODES ends in a comma"},
 		{"A", "first, second", "counts as part of its name"},
 		{"A,B,C,", "job", "^$"},
@@ -204,27 +231,44 @@ func TestASplitListOfNodesIsRefusedOrWarnedOf(t *testing.T) {
 		{"", "--nodes A --nodes A,B,C job", "^$"},
 		{"", "--nodes A --nodes A order:42 order:43", "^$"},
 		{"", "--nodes A B", "^$"},
+		{"", "B C job --nodes A", "^$"},
+		{"A", "B C job", "^$"},
+		{"A", "first,", "^$"},
 		{"", "--nodes A,B,C B C", "^$"},
 	} {
 		i := invocation{env: map[string]string{"REDLOCK_NODES": addresses.Replace(c.variable)}}
 		got := i.run(t, strings.Fields("acquire --ttl 1m "+addresses.Replace(c.line))...)
 		assert.Regexp(t, c.want, got.err, c.line)
 		assert.NotContains(t, got.err, "s3cret")
-		assert.Equal(t, c.want == split, got.status != 0, "%s: %s", c.line, got.err)
+		status := cli.ExitUsage
+		if c.want == "^$" {
+			status = 0
+		}
+		assert.Equal(t, status, got.status, "%s: %s", c.line, got.err)
 		for _, s := range servers {
 			s.FlushAll()
 		}
 	}
 }
 
-func TestADatabaseAtTheEndOfAListIsWarnedOfWhereverNodesAreGiven(t *testing.T) {
+func TestAListWithTLSOrADatabaseAtOneEndIsRefusedWhereverNodesAreGiven(t *testing.T) {
 	servers, _ := embedded(t, 3)
-	list := "redis://" + servers[0].Addr() + "," + servers[1].Addr() + "," + servers[2].Addr() + "/2"
-	for place, got := range map[string]outcome{
-		"--nodes":       invocation{}.run(t, "status", "job", "--nodes", list),
-		"REDLOCK_NODES": invocation{env: map[string]string{"REDLOCK_NODES": list}}.run(t, "status", "job"),
-		"line 1: nodes": invocation{}.run(t, "status", "job", "--config", fileWith(t, "nodes: ["+list+"]")),
+	bare := servers[0].Addr() + "," + servers[1].Addr() + "," + servers[2].Addr()
+	for list, want := range map[string]string{
+		"redis://" + bare + "/2": "only the last node has a database", "rediss://" + bare: "number 2 has no scheme",
 	} {
-		assert.Contains(t, got.err, place+": only the last node has a database")
+		inVariable := invocation{env: map[string]string{"REDLOCK_NODES": list}}
+		for place, got := range map[string]outcome{
+			"--nodes":       invocation{}.run(t, "status", "job", "--nodes", list),
+			"REDLOCK_NODES": inVariable.run(t, "run", "job", "--", "true"),
+			"line 1: nodes": invocation{}.run(t, "acquire", "job", "--ttl", "1m", "--config", fileWith(t, "nodes: ["+list+"]")),
+		} {
+			assert.Equal(t, cli.ExitUsage, got.status)
+			assert.Contains(t, got.err, place+": "+want)
+		}
+		assert.Contains(t, inVariable.run(t, "check").err, want)
+	}
+	for _, s := range servers {
+		assert.Zero(t, s.TotalConnectionCount())
 	}
 }

@@ -5,12 +5,14 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 	longtests "github.com/redlock-go/redlock/internal/test/long" // the package has a constant named long
 	"github.com/redlock-go/redlock/internal/test/redistest"
@@ -62,4 +64,23 @@ func TestRealServersWithClientCertificatesAreReachedAsByRedisCLI(t *testing.T) {
 	}
 	got := invocation{}.run(t, "--nodes", node, "acquire", "job", "--ttl", "20s")
 	assert.Contains(t, got.err, "if the node speaks TLS, use rediss://", "also after many attempts")
+}
+
+func TestRealServersAnInnerRunMustRepeatTheFlagsForTLS(t *testing.T) {
+	t.Parallel()
+	pair := redistest.CertificateForTest(t, "nodes.example")
+	_, node := redistest.TLSForTest(t, pair, "--user", "app", "on", ">pw", "~*", "&*", "+@all")
+	flags := []string{"--insecure", "--cert", pair.Cert, "--key", pair.Key}
+	nested := func(innerFlags ...string) (status int, output string) {
+		c := redlockCommand(node, "redlock", slices.Concat([]string{"run", "--pass-nodes", "outer"}, flags,
+			[]string{"--", roletest.Program(), "acquire", "inner", "--ttl", "1m"}, innerFlags)...)
+		c.Env = append(c.Env, "REDLOCK_USERNAME=app", "REDLOCK_PASSWORD=pw")
+		text, _ := c.CombinedOutput() // the status tells
+		return c.ProcessState.ExitCode(), string(text)
+	}
+	status, output := nested()
+	assert.Equal(t, cli.ExitUsage, status)
+	assert.Contains(t, output, "would send the password unencrypted; repeat the outer flags")
+	status, output = nested(flags...)
+	assert.Zero(t, status, output)
 }

@@ -176,3 +176,11 @@ func TestOnRealServersWhatAHookDoesToOneKeyCostsOtherKeysNothing(t *testing.T) {
 	}
 	group.Wait()
 }
+
+func TestAWrappedRingOfSeveralServersIsRefused(t *testing.T) {
+	servers := redistest.ForTest(t, 2)
+	ring := goredislib.NewRing(&goredislib.RingOptions{Addrs: map[string]string{"a": servers[0].Addr(), "b": servers[1].Addr()}})
+	defer ring.Close()
+	err := over(t, struct{ *goredislib.Ring }{ring}).NewMutex("job").TryLock()
+	require.ErrorContains(t, err, "a Ring of 2 servers is not one node")
+}

@@ -11,11 +11,11 @@ import (
 
 // Many programs read rediss://:password@a,b,c/2 as three hosts with TLS, one password and database 2. Here it is three nodes, of
 // which only the first has the scheme and the login, and only the last has the database. Applying them to all nodes would change
-// the quorum of lists that are in use. A missing scheme or login makes a node fail, so its error gets a hint. A missing database
-// goes unnoticed, so it gets a warning.
+// the quorum of lists that are in use. A missing login makes a node fail, so its error gets a hint. Missing TLS exposes the
+// password, and a missing database selects other locks, so such lists are refused.
 
 const (
-	lastDatabaseWarning = "only the last node has a database, so the others use database 0; " +
+	lastDatabaseRefusal = "only the last node has a database, so the others would use database 0; " +
 		"stop all clients and give every node the database, or if 0 is intended, add /0 to the other nodes (?db=0 to a socket)"
 	firstURLHint = "a URL's scheme and login apply only to its own node, so write a whole URL for each node"
 )
@@ -63,7 +63,7 @@ func onlyHead(nodes []string) string {
 	return headOf(nodes[0])
 }
 
-// lacksHead reports whether the text of an error says that a node lacks the login or the TLS that only the first node was given.
+// lacksHead reports whether the text of an error says that a node lacks the login that only the first node was given.
 func (s Settings) lacksHead(text string) bool {
-	return s.onlyFirstHasLogin && strings.Contains(text, "NOAUTH") || s.onlyFirstHasTLS && strings.Contains(text, "speaks TLS")
+	return s.onlyFirstHasLogin && strings.Contains(text, "NOAUTH")
 }

@@ -8,18 +8,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func loadList(t *testing.T, list string) (s Settings, warnings string) {
-	t.Helper()
-	s, err := Load(Sources{
-		NodesFlag: "-nodes", Flags: Settings{Nodes: strings.Split(list, ",")},
-		Getenv: func(string) string { return "" }, Warn: func(text string) { warnings += text },
+func loadList(list string, secure bool, env map[string]string) (Settings, error) {
+	return Load(Sources{
+		NodesFlag: "-nodes", Flags: Settings{Nodes: strings.Split(list, ","), TLS: TLS{On: secure}},
+		Getenv: func(name string) string { return env[name] },
 	})
-	require.NoError(t, err, list)
-	return s, warnings
 }
 
-func TestOnlyADatabaseThatSeemsMeantForAllNodesIsWarnedOf(t *testing.T) {
-	for list, warns := range map[string]bool{
+func TestOnlyADatabaseThatSeemsMeantForAllNodesIsRefused(t *testing.T) {
+	for list, refused := range map[string]bool{
 		"redis://a,b,c/2": true, "a:1,b:1/2": true, "redis://:s3cret@a,b,c/2/": true, "redis://a/,b,c/2?gate=last": true,
 		"redis://a,b,c?db=2": true, "redis://a,redis://b,redis://c/2?protocol=3": true, "unix:///a/1,unix:///b?db=2": true,
 
@@ -28,22 +25,49 @@ func TestOnlyADatabaseThatSeemsMeantForAllNodesIsWarnedOf(t *testing.T) {
 		"rediss://:x@a,rediss://:y@b/2": false, "unix:///a/1,unix:///a/2": false, "a,b,c?gate=last": false,
 		"unix:///a?db=0,unix:///b?db=2": false, "redis://a,redis://:x@b,redis://:x@c/2": false,
 	} {
-		_, warnings := loadList(t, list)
-		assert.Equal(t, warns, warnings != "", "%s: %s", list, warnings)
-		assert.NotContains(t, warnings, "s3cret")
+		_, err := loadList(list, false, nil)
+		if assert.Equal(t, refused, err != nil, "%s: %v", list, err) && refused {
+			assert.ErrorContains(t, err, lastDatabaseRefusal)
+			assert.NotContains(t, err.Error(), "s3cret")
+		}
 	}
 }
 
-func TestANodeThatLacksTheSchemeOrLoginOfTheFirstGetsAHintWhenItFails(t *testing.T) {
-	const noLogin, noTLS = "b: NOAUTH Authentication required", "b: EOF (if the node speaks TLS, use rediss://)"
-	for list, hinted := range map[string]string{
-		"rediss://a,b,c": noTLS, "redis://:s3cret@a,b,c": noLogin, ":s3cret@a,b": noLogin, "rediss://:s3cret@a,b": noLogin + noTLS,
-		"redis://a,b,c": "", "rediss://a": "", "rediss://a,redis://b,c": "", "REDISS://a,b": noTLS, "redissvc:x@a,b": noLogin,
+func TestANodeThatLacksTheLoginOfTheFirstGetsAHintWhenItFails(t *testing.T) {
+	for list, hinted := range map[string]bool{
+		"redis://:s3cret@a,b,c": true, ":s3cret@a,b": true, "redissvc:x@a,b": true, "redis://a,b,c": false, "rediss://a": false,
 	} {
-		s, warnings := loadList(t, list)
-		assert.Empty(t, warnings, "the list may be right")
-		for _, text := range []string{noLogin, noTLS, "held by b"} {
-			assert.Equal(t, strings.Contains(hinted, text), strings.HasSuffix(s.ExplainText(text), firstURLHint), "%s: %s", list, text)
-		}
+		s, err := loadList(list, false, nil)
+		require.NoError(t, err, "the list may be right")
+		assert.Equal(t, hinted, strings.HasSuffix(s.ExplainText("b: NOAUTH Authentication required"), firstURLHint), list)
+		assert.Equal(t, "held by b", s.ExplainText("held by b"))
+	}
+}
+
+func TestABareAddressBesideTLSIsRefusedUnlessTLSIsOnForAll(t *testing.T) {
+	for _, list := range []string{
+		"rediss://a,b,c", "a,b,rediss://c", "REDISS://a,b", "valkeys://a,b", "rediss://a,redis://b,c", "rediss://a,:s3cret@b",
+		"rediss+cluster://a:7000,b:7000", "b,rediss+sentinel://a:26379?master_name=m",
+	} {
+		_, err := loadList(list, false, nil)
+		require.ErrorContains(t, err, "write rediss:// before each node, or redis://", list)
+		assert.NotContains(t, err.Error(), "s3cret")
+		_, err = loadList(list, true, nil)
+		assert.NoError(t, err, list)
+	}
+	_, err := loadList("rediss://a,redis://b,unix:///c", false, nil)
+	assert.NoError(t, err)
+}
+
+func TestInsideARunWithTLSNoPasswordGoesToABareAddressUnencrypted(t *testing.T) {
+	for _, c := range []struct {
+		list, password  string
+		secure, refused bool
+	}{
+		{"a,b", "pw", false, true}, {":pw@a", "", false, true},
+		{"a,b", "pw", true, false}, {"a,b", "", false, false}, {"redis://a", "pw", false, false}, {"rediss://a", "pw", false, false},
+	} {
+		_, err := loadList(c.list, c.secure, map[string]string{outerTLSVariable: "1", "REDLOCK_PASSWORD": c.password})
+		assert.Equal(t, c.refused, err != nil, "%+v: %v", c, err)
 	}
 }

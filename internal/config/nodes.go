@@ -21,8 +21,8 @@ const ListAdvice = "give all nodes in one list, without blanks or a final comma"
 // UsualNodes is the smallest number of nodes that survives a failure. A shorter list is more likely to be a part of one.
 const UsualNodes = 3
 
-// CutListWarning follows the name of a setting that has what a shell, or Environment= in a systemd unit, leaves of "a, b, c".
-const CutListWarning = "ends in a comma, so further nodes may have been cut off at a blank; " + ListAdvice
+// CutList follows the name of a setting that has what a shell, or Environment= in a systemd unit, leaves of "a, b, c".
+const CutList = "ends in a comma, so further nodes may have been cut off at a blank; " + ListAdvice
 
 // Split takes a list apart. It may come from a file of variables: commas, spaces and line ends
 // separate elements, and some are empty. Errors give an element's number and not its text, which

@@ -35,7 +35,7 @@ type Settings struct {
 	prefixSource string         // where the prefix was set
 	lines        map[string]int // the line of each setting that comes from file; an override removes its entry
 
-	onlyFirstHasLogin, onlyFirstHasTLS bool // as the nodes were written; see lists.go
+	onlyFirstHasLogin bool // as the nodes were written; see lists.go
 
 	passwordFrom, sentinelPasswordFrom passwordOrigin
 	secrets                            map[string]address.Secrets // the passwords that can change, by the URL of their node
@@ -89,7 +89,7 @@ func (from Sources) load() (Settings, error) {
 				s.Where("nodes"))
 		}
 		if len(elementsOf(text)) < UsualNodes && strings.HasSuffix(text, ",") {
-			from.Warn("REDLOCK_NODES " + CutListWarning)
+			return s, errors.New("REDLOCK_NODES " + CutList)
 		}
 		list = text
 		s.source = "REDLOCK_NODES"
@@ -101,7 +101,9 @@ func (from Sources) load() (Settings, error) {
 		}
 	}
 	from.override(&s)
-	from.warnOfVariables(s)
+	if err := from.checkVariables(s); err != nil {
+		return s, err
+	}
 	if from.NodesFlag != "" {
 		s.Nodes = slices.Clone(from.Flags.Nodes)
 		s.source = from.NodesFlag
@@ -115,13 +117,16 @@ func (from Sources) load() (Settings, error) {
 	if len(s.Nodes) == 0 {
 		return s, errors.New(from.noNodes(s.file, skipped))
 	}
-	from.warnOfSkipped(skipped)
-	if endsInItsOnlyDatabase(s.Nodes) {
-		from.Warn(s.Where("nodes") + ": " + lastDatabaseWarning)
+	if err := refuseSkipped(skipped); err != nil {
+		return s, err
 	}
-	head := onlyHead(s.Nodes)
-	s.onlyFirstHasLogin = strings.HasSuffix(head, "@")
-	s.onlyFirstHasTLS = address.HasScheme(s.Nodes[0]) && asksForTLS(strings.ToLower(head))
+	if err := from.refuseMissingTLS(s); err != nil {
+		return s, fmt.Errorf("%s: %w", s.Where("nodes"), err)
+	}
+	if endsInItsOnlyDatabase(s.Nodes) {
+		return s, fmt.Errorf("%s: %s", s.Where("nodes"), lastDatabaseRefusal)
+	}
+	s.onlyFirstHasLogin = strings.HasSuffix(onlyHead(s.Nodes), "@")
 	s.secrets, s.warnLater = make(map[string]address.Secrets), from.WarnLater
 	for i, node := range s.Nodes {
 		url, secrets := s.url(node)
@@ -142,7 +147,7 @@ func (from Sources) noNodes(file string, skipped []skippedFile) string {
 	case file != "":
 		return text + "add nodes: [host:port, host:port, host:port] to " + file + ", or set REDLOCK_NODES"
 	case len(skipped) > 0:
-		return text + "make it readable for this user, or set REDLOCK_NODES"
+		return text + "make it readable for this user, or name another file with --config"
 	}
 	if len(from.Places) > 0 {
 		text += "there is no " + strings.Join(from.Places, " or ") + "; "

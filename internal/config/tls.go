@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/redlock-go/redlock/internal/config/textfile"
+	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -101,11 +102,37 @@ func (s Settings) mayLackTLS(text string) bool {
 	if !silent || hasHint || wasReached {
 		return false
 	}
-	return s.wantsTLS() || slices.ContainsFunc(s.Nodes, asksForTLS)
+	return s.UsesTLS()
 }
 
-func asksForTLS(url string) bool {
-	return strings.HasPrefix(url, "rediss") || strings.HasPrefix(url, "valkeys")
+// UsesTLS reports whether a setting or the URL of any node asks for TLS.
+func (s Settings) UsesTLS() bool {
+	return s.wantsTLS() || slices.ContainsFunc(s.Nodes, address.AsksForTLS)
+}
+
+// outerTLSVariable tells a command that it runs inside a run whose settings have turned TLS on.
+const outerTLSVariable = "REDLOCK_OUTER_TLS"
+
+// InnerVariables returns what a run with these settings adds to the environment of its command, as name=value.
+func (s Settings) InnerVariables() []string {
+	if !s.wantsTLS() {
+		return nil
+	}
+	return []string{outerTLSVariable + "=1"}
+}
+
+// refuseMissingTLS refuses nodes without a scheme if TLS is off, but was probably meant for them. An inner run may get the
+// nodes and the password of the outer run, from variables or a config file, but it never gets the outer run's flags.
+func (from Sources) refuseMissingTLS(s Settings) error {
+	if s.wantsTLS() {
+		return nil
+	}
+	exposesPassword := func(node string) bool { return !address.HasScheme(node) && (s.Password != "" || HasPassword(node)) }
+	if from.Getenv(outerTLSVariable) != "" && slices.ContainsFunc(s.Nodes, exposesPassword) {
+		return errors.New("the outer redlock run uses TLS, but this command would send the password unencrypted; " +
+			"repeat the outer flags, such as --tls, --cacert or --config, or write redis:// before nodes without TLS")
+	}
+	return address.RefusePartialTLS(s.Nodes)
 }
 
 const saveAsPEM = "save the file as PEM, in UTF-8"

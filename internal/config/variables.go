@@ -33,16 +33,22 @@ func hasVariable(setting string, field any) bool {
 	return false
 }
 
-// warnOfVariables names the settings in use that come from the config file and seem to have a variable. It shows no
-// values, because any of them may be a password.
-func (from Sources) warnOfVariables(s Settings) {
+// checkVariables looks at the settings in use that come from the config file and seem to have a variable. It refuses such a
+// prefix, which would select other locks than those of clients that expand it. Any other setting fails by itself unless it is
+// meant literally, so it only gets a warning. No value is shown, because any of them may be a password.
+func (from Sources) checkVariables(s Settings) error {
 	fields := s.fields()
 	for _, name := range settingNames {
-		if _, fromFile := s.lines[name]; fromFile && hasVariable(name, fields[name]) {
-			from.Warn(fmt.Sprintf("%s: the value is used literally, because %s; write it out, or use %s",
-				s.Where(name), notExpanded, overrideOf(name)))
+		if _, fromFile := s.lines[name]; !fromFile || !hasVariable(name, fields[name]) {
+			continue
 		}
+		if name == "prefix" {
+			return fmt.Errorf("%s: the value seems to have a variable, but %s; write it out, or use --prefix", s.Where(name), notExpanded)
+		}
+		from.Warn(fmt.Sprintf("%s: the value is used literally, because %s; write it out, or use %s",
+			s.Where(name), notExpanded, overrideOf(name)))
 	}
+	return nil
 }
 
 // overrideOf names the variable or flag that takes the place of a setting.

@@ -16,6 +16,7 @@ import (
 	"net"
 	"net/netip"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -37,10 +38,10 @@ import (
 // Cluster fails calls and loses held locks if its answers take 100 ms, or 75 ms behind a tunnel or sidecar.
 const DefaultNodeTimeout = 300 * time.Millisecond
 
-// Parse returns nodes with client options for locks. It reads host:port as redis://host:port. It takes the parameters
-// of redis.ParseURL, ParseFailoverURL and ParseClusterURL, but only those for addresses, the login and TLS have an
-// effect. In an invalid URL, any part may be a password. So errors about it show only its position, and the name of a
-// parameter that is at fault.
+// Parse returns nodes with client options for locks. It reads host:port as redis://host:port, unless
+// [RefusePartialTLS] refuses the list. It takes the parameters of redis.ParseURL, ParseFailoverURL and ParseClusterURL,
+// but only those for addresses, the login and TLS have an effect. In an invalid URL, any part may be a password. So errors
+// about it show only its position, and the name of a parameter that is at fault.
 func Parse(urls []string, nodeTimeout time.Duration) ([]Node, error) {
 	if len(urls) == 0 {
 		return nil, errors.New("redlock: urls: no nodes given; 1 or more are needed, best an odd number")
@@ -62,7 +63,27 @@ func Parse(urls []string, nodeTimeout time.Duration) ([]Node, error) {
 		n.resolver = new(lookup.Resolver)
 		nodes[i], places[i] = n, n.places()
 	}
+	if err := RefusePartialTLS(urls); err != nil {
+		return nil, fmt.Errorf("redlock: urls: %w", err)
+	}
 	return nodes, checkDistinct("urls", places)
+}
+
+// AsksForTLS reports whether the name of a node has a scheme for TLS.
+func AsksForTLS(node string) bool {
+	node = strings.ToLower(node)
+	return HasScheme(node) && (strings.HasPrefix(node, "rediss") || strings.HasPrefix(node, "valkeys"))
+}
+
+// RefusePartialTLS returns an error if one node asks for TLS and another has no scheme. Other programs apply the scheme of
+// rediss://a,b,c to all three hosts, whereas we would send tokens and the password to b and c unencrypted.
+func RefusePartialTLS(nodes []string) error {
+	bare := slices.IndexFunc(nodes, func(node string) bool { return !HasScheme(node) })
+	if bare < 0 || !slices.ContainsFunc(nodes, AsksForTLS) {
+		return nil
+	}
+	return fmt.Errorf("number %d has no scheme, so it would be reached unencrypted although another node uses TLS; "+
+		"write rediss:// before each node, or redis:// where you want no TLS", bare+1)
 }
 
 // refusal explains why urls[i] is invalid. A connection string comes whole, or split at its commas.
@@ -117,6 +138,10 @@ func copyEmptyLogin[T redis.Options | redis.FailoverOptions](to *redis.Options, 
 	}
 }
 
+// ringOrWrapper is a *redis.Ring, or a type that embeds one. A Ring moves keys to other servers when one is down, so a
+// rival would find a held key free.
+type ringOrWrapper interface{ Options() *redis.RingOptions }
+
 // NamesOf names the nodes of clients. The name is the address, or the position if a client has no
 // single address, or one that may include a password.
 func NamesOf(clients []redis.UniversalClient) ([]string, error) {
@@ -136,7 +161,7 @@ func NamesOf(clients []redis.UniversalClient) ([]string, error) {
 						"each must lead to an independent node", j, i)
 			}
 		}
-		if ring, ok := c.(*redis.Ring); ok && len(ring.Options().Addrs) > 1 {
+		if ring, ok := c.(ringOrWrapper); ok && len(ring.Options().Addrs) > 1 {
 			return nil, fmt.Errorf("redlock: clients[%d]: a Ring of %d servers is not one node; "+
 				"give one client for each server", i, len(ring.Options().Addrs))
 		}

@@ -158,6 +158,29 @@ func TestClientsThatAreNilOrLeadToOneServerAreRefused(t *testing.T) {
 	require.Zero(t, a.PoolStats().Misses, "it was used")
 }
 
+func TestARingOfSeveralServersIsRefusedEvenIfItIsWrapped(t *testing.T) {
+	type wrapper struct{ *redis.Ring }
+	several := redis.NewRing(&redis.RingOptions{Addrs: map[string]string{"a": closedPort, "b": "127.0.0.1:2"}})
+	defer several.Close()
+	for _, client := range []redis.UniversalClient{several, wrapper{several}, &wrapper{several}} {
+		_, err := NamesOf([]redis.UniversalClient{client})
+		requireNames(t, err, "clients[0]", "a Ring of 2 servers", "one client for each server")
+	}
+	single := redis.NewRing(&redis.RingOptions{Addrs: map[string]string{"a": closedPort}})
+	defer single.Close()
+	_, err := NamesOf([]redis.UniversalClient{wrapper{single}})
+	require.NoError(t, err)
+}
+
+func TestABareAddressBesideAURLWithTLSIsRefused(t *testing.T) {
+	_, err := Parse([]string{"rediss://a:1", "b:1"}, DefaultNodeTimeout)
+	requireNames(t, err, "number 2 has no scheme", "rediss://", "redis://")
+	_, err = Parse([]string{"b:1", "rediss+cluster://a:1"}, DefaultNodeTimeout)
+	requireNames(t, err, "number 1 has no scheme")
+	_, err = Parse([]string{"rediss://a:1", "redis://b:1"}, DefaultNodeTimeout)
+	require.NoError(t, err)
+}
+
 func TestTheSameSocketTwiceIsRefused(t *testing.T) {
 	var clients []redis.UniversalClient
 	for db := range 2 {

@@ -34,9 +34,9 @@ func (l *nodeList) Set(text string) error {
 }
 
 // parse returns the nodes. A shell splits a list at its blanks, and all parts but the first then arrive as keys. A lock on
-// that first part may not exclude clients with the whole list. So parse refuses a list that was clearly split, and warns
-// if the line may be intended. It quotes no key, because a part may have a password.
-func (l *nodeList) parse(keys []string, warn func(text string)) ([]string, error) {
+// that first part may not exclude clients with the whole list. So parse refuses a list that seems to be a part, and says
+// how to write the line if it is intended. It quotes no key, because a part may have a password.
+func (l *nodeList) parse(keys []string) ([]string, error) {
 	nodes, err := config.Split(l.text)
 	if err != nil || len(nodes) == 0 {
 		return nodes, err
@@ -52,18 +52,17 @@ func (l *nodeList) parse(keys []string, warn func(text string)) ([]string, error
 	}
 	parts := partsAmong(following, nodes[0])
 	endsInComma, areFew := strings.HasSuffix(l.text, ","), len(nodes) < config.UsualNodes
-	_, rest, isNextAList := strings.Cut(next, ",")
+	isNextAList := strings.Contains(next, ",")
 	isCut := slices.Contains(parts, next) && (endsInComma || strings.HasPrefix(next, ","))
 	hasListAsKey := slices.ContainsFunc(parts, func(key string) bool { return strings.Contains(key, ",") })
 	switch {
-	case isCut && (areFew || hasLooseComma(next) || beginsWithNode(rest, nodes[0])):
-		return nil, errors.New("the list is split at a blank, so its other nodes would be taken for keys; " + config.ListAdvice)
 	case isCut, endsInComma && isNextAList, hasListAsKey, parts != nil && areFew:
-		warn("a key looks like a part of --nodes; " + config.ListAdvice)
+		return nil, errors.New("the list seems to be split at a blank, so its other nodes would be taken for keys; " +
+			config.ListAdvice + "; if they are keys, put them before --nodes")
 	case areFew && l.replaced:
-		warn("only the last --nodes counts; " + config.ListAdvice)
+		return nil, errors.New("is given more than once, but only the last would count; " + config.ListAdvice)
 	case areFew && endsInComma:
-		warn("--nodes " + config.CutListWarning)
+		return nil, errors.New(config.CutList)
 	}
 	return nodes, nil
 }

@@ -2,9 +2,11 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -63,34 +65,68 @@ func (a *App) Settings() (Settings, error) {
 	}
 	a.Nodes.set.VisitAll(func(f *pflag.Flag) { from.Given[f.Name] = f.Changed })
 	if a.Nodes.nodes.text != "" {
-		nodes, err := a.Nodes.nodes.parse(a.keys(), warn)
+		nodes, err := a.Nodes.nodes.parse(a.keys())
 		if err != nil {
 			return Settings{}, WrongSettings(fmt.Errorf("--nodes: %w", err))
 		}
 		from.NodesFlag, from.Flags.Nodes = "--nodes", nodes
 	}
 	if keys := a.keys(); len(keys) > 1 && slices.ContainsFunc(keys, hasLooseComma) {
-		warn("a key begins or ends with a comma, which counts as part of its name; separate keys by blanks alone")
+		const text = "a key begins or ends with a comma, which counts as part of its name; separate keys by blanks alone"
+		if takesLock(a.Command) {
+			return Settings{}, WrongSettings(errors.New(text + ", or lock that key by itself"))
+		}
+		warn(text)
 	}
-	a.warnOfUnreadVariables(warn)
 	s, err := config.Load(from)
 	if err != nil {
+		return s, err
+	}
+	if err := a.checkUnreadVariables(s, warn); err != nil {
 		return s, err
 	}
 	a.used = s
 	return s, a.checkFullKeys(s)
 }
 
-// warnOfUnreadVariables warns of each variable that is named like a flag which was not given, but has no effect. A guessed
-// REDLOCK_PREFIX would otherwise lock another key in silence.
-func (a *App) warnOfUnreadVariables(warn func(text string)) {
+// checkUnreadVariables looks for variables that are named like a flag which was not given, but have no effect. It refuses
+// those that are unsafe to ignore, and warns of the others.
+func (a *App) checkUnreadVariables(s Settings, warn func(text string)) (refusal error) {
 	known := append([]string{"REDLOCK_CONFIG", "REDLOCK_KEY", "REDLOCK_FENCE", TokenVariable}, config.Variables...)
 	a.Command.Flags().VisitAll(func(f *pflag.Flag) {
 		variable := "REDLOCK_" + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
-		if !f.Changed && a.Getenv(variable) != "" && !slices.Contains(known, variable) {
-			warn(fmt.Sprintf("%s is set, but redlock does not read it; give --%s, or unset it", variable, f.Name))
+		value := a.Getenv(variable)
+		if f.Changed || value == "" || slices.Contains(known, variable) {
+			return
+		}
+		text := fmt.Sprintf("%s is set, but redlock does not read it; give --%s, or unset it", variable, f.Name)
+		if isUnsafeToIgnore(f.Name, value, s) {
+			refusal = WrongSettings(errors.New(text))
+		} else {
+			warn(text)
 		}
 	})
+	return refusal
+}
+
+// isUnsafeToIgnore reports whether a flag with this value would prevent harm that the settings in use do not prevent.
+func isUnsafeToIgnore(flag, value string, s Settings) bool {
+	switch flag {
+	case "prefix": // another key would be locked
+		return value != s.Prefix
+	case "max-ttl": // a restarted node would vote while a longer lock is still held
+		longest, err := time.ParseDuration(value)
+		return err != nil || longest > s.MaxTTL
+	case "min-hold": // the next machine would run the job again
+		return !isOff(value)
+	case "tls", "cacert", "cert", "sni", "insecure": // the password would be sent unencrypted
+		return !isOff(value) && !s.UsesTLS()
+	}
+	return false
+}
+
+func isOff(value string) bool {
+	return slices.Contains([]string{"0", "0s", "false", "no", "off"}, strings.ToLower(value))
 }
 
 // placeOfFlag is the command's [config.FlagAdvice].

@@ -108,6 +108,7 @@ func (r *run) environment(lock *redlock.Lock) (env []string) {
 		env = append(env, variable)
 	}
 	env = append(env, keyVariable+"="+lock.Key(), cli.TokenVariable+"="+lock.Token())
+	env = append(env, r.nodes.InnerVariables()...)
 	if len(r.outer) > 0 {
 		env = append(env, cli.OuterTokensVariable+"="+strings.Join(r.outer, " "))
 	}
