@@ -80,13 +80,19 @@ func TestWrongFlagIsNamedWithWhatIsAccepted(t *testing.T) {
 func TestNodesAreNamedAsForTheCommandRedlock(t *testing.T) {
 	t.Setenv("REDLOCK_USERNAME", "locks")
 	t.Setenv("REDLOCK_PASSWORD", "se cret/#1")
-	s, err := Parse([]string{"-nodes", "a:1,valkeys://b,redis://other@c,unix:///run/redis.sock"})
+	s, err := Parse([]string{"-nodes", "redis://a:1,valkeys://b,redis://other@c,unix:///run/redis.sock"})
 	require.NoError(t, err)
 	require.Equal(t, []string{
 		"redis://locks:se%20cret%2F%231@a:1", "valkeys://locks:se%20cret%2F%231@b", "redis://other:se%20cret%2F%231@c",
 		"unix://locks:se%20cret%2F%231@/run/redis.sock",
 	}, s.Config.Nodes)
 	require.Empty(t, s.Notices)
+
+	s, err = Parse([]string{"-nodes", "a:1"})
+	require.NoError(t, err)
+	require.Equal(t, []string{"redis://locks:se%20cret%2F%231@a:1"}, s.Config.Nodes)
+	_, err = Parse([]string{"-nodes", "a:1,valkeys://b"})
+	require.ErrorContains(t, err, "number 1 has no scheme")
 }
 
 func TestFlagErrorsNeverShowAPassword(t *testing.T) {
