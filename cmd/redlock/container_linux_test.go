@@ -187,7 +187,7 @@ func TestRunTellsOfProcessesThatRunOnWithoutTheLock(t *testing.T) {
 		"sleep 100 >&- 2>&- & echo $!":        true,
 		"setsid sleep 100 >&- 2>&- & echo $!": true,
 	} {
-		got := runRedlock(t, i.env["REDLOCK_NODES"], "", "run", "-v", "job", "--", "sh", "-c", job)
+		got := runRedlock(t, i.env["REDLOCK_NODES"], "", "run", "-v", "--close", "job", "--", "sh", "-c", job)
 		assert.Equal(t, told, strings.Contains(got.err, "run on without the lock"), "%s: %s", job, got.err)
 		if pid, err := strconv.Atoi(strings.TrimSpace(got.out)); err == nil {
 			assert.NoError(t, syscall.Kill(pid, syscall.SIGKILL))

@@ -81,7 +81,7 @@ func TestADaemonOutlivesItsJobUnlessThatWasKilled(t *testing.T) {
 			_, i := embedded(t, 1)
 			file := filepath.Join(t.TempDir(), "pid")
 			job := `ulimit -c 0; /bin/sleep 100 >/dev/null 2>&1 & echo $! >"$0"; ` + end
-			got := runRedlock(t, i.env["REDLOCK_NODES"], "", "run", "job", "--", "sh", "-c", job, file)
+			got := runRedlock(t, i.env["REDLOCK_NODES"], "", "run", "--close", "job", "--", "sh", "-c", job, file)
 			text, err := os.ReadFile(file)
 			require.NoError(t, err)
 			var daemon int

@@ -394,7 +394,7 @@ func TestRealServersOfTwoRunsThatDoNotWaitOneIsRefused(t *testing.T) {
 func TestRunSaysWhatToDoWithTheFlagsOfFlockThatItLacks(t *testing.T) {
 	for flag, want := range map[string]string{
 		"-c": "unknown flag -c; a line for the shell is given as: -- sh -c", "--command": "unknown flag --command; a line",
-		"-o": "leave it out", "--no-fork": "leave it out", "-u": "released when the command ends",
+		"--no-fork": "leave it out", "-u": "released when the command ends",
 	} {
 		got := invocation{}.run(t, "run", "job", flag, "echo hello")
 		assert.Equal(t, cli.ExitUsage, got.status, flag)

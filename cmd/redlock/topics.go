@@ -176,8 +176,8 @@ unless the command ends with 124 or by KILL, as timeout does. So add --foregroun
 
 With --single-child, only the command gets the signals, so a worker can let its tasks finish. The
 processes that remain when it exits always get TERM, and --grace as above. A lost lock, --max-hold,
-TSTP, CONT and the keys of a terminal still reach all processes. On Windows the flag has no effect,
-because Ctrl-Break always reaches the whole group.
+TSTP, CONT and the keys of a terminal still reach all processes. On Windows, Ctrl-Break always
+reaches the whole group, and the remaining processes are killed at once.
 
 If redlock is killed, or stays stopped until the lock ends, a second process (lock-keeper) kills
 the command and its processes. If the keeper is killed, redlock does the same and exits with 137.
@@ -186,6 +186,9 @@ docs/limits.md says when processes escape, for example if both are killed at onc
 If the command dies of a signal other than INT, QUIT and PIPE, or exits with 129, 137 or 143, it
 counts as killed. Its processes then get TERM and --grace, even its daemons, and redlock says so.
 
-When the command ends by itself, its background processes run on without the lock, unless you give
---single-child. On Windows they always end with it, and the command survives a killed keeper.
+When the command ends by itself, the lock is kept until its process group is empty, unless you give
+--close. Daemons that have left the group are neither awaited nor stopped. TERM, INT, QUIT and ABRT
+end that wait: the group gets TERM and --grace, and the status is 128+n unless the command failed.
+
+On Windows, redlock waits for daemons too, and the command survives a killed keeper.
 Processes started through WMI escape, and reportedly so do children of the MSIX build of pwsh.`

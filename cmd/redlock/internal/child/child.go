@@ -3,9 +3,11 @@ package child
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
+	"syscall"
 	"time"
 )
 
@@ -21,12 +23,28 @@ type Config struct {
 	Grace time.Duration
 
 	// SingleChild makes Forward signal only the command itself, and ends the other processes when the command has
-	// exited. It has no effect on Windows.
+	// exited. On Windows it does only the latter.
 	SingleChild bool
+
+	// Close makes Done follow the end of the command, whose background processes then run on. Otherwise Done waits for them.
+	Close bool
+
+	// OnWait gets the names of the background processes once Done has waited a second for them. It must not block.
+	OnWait func(processes []string)
 
 	Keeper *exec.Cmd     // this program, calling Keep; nil: none
 	GoOn   time.Duration // for how long the keeper lets the command run before the first call of Child.GoOn
 }
+
+const (
+	quietWait = time.Second            // from the end of the command to Config.OnWait
+	slowLook  = 250 * time.Millisecond // the longest time between two looks for background processes
+)
+
+// cutOff returns the status of a job whose background work was ended by a signal. The command's own failure comes first.
+func cutOff(status int, by syscall.Signal) int { return cmp.Or(status, 128+int(by)) }
+
+func processName(program string, pid int) string { return fmt.Sprintf("%s (pid %d)", program, pid) }
 
 // Find returns why a command could not be started, as far as its file tells; nil otherwise.
 func Find(command string) error {

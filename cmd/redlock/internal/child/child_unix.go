@@ -17,6 +17,8 @@ type Child struct {
 	tree     descendants // finds those without the mark
 	grace    time.Duration
 	single   bool // see Config.SingleChild
+	close    bool // see Config.Close
+	onWait   func([]string)
 	keeper   *keeper
 	mayGoOn  func() bool
 	terminal *terminal
@@ -34,17 +36,20 @@ type Child struct {
 
 	mu        sync.Mutex // no signal is sent during a wait: after it, the group may be another one's
 	gone      bool       // pgid is nobody's, or no longer ours
-	free      bool       // the command has ended by itself: its background processes run on; only watch writes it
+	free      bool       // the job has ended by itself: its remaining processes run on; only watch writes it
+	waits     bool       // the command has ended by itself, and its group is awaited; only watch writes it
 	suspended bool       // whether the command goes on is decided when we do
 	ending    bool       // somebody wants the command to end, with all its processes
 	allAsked  bool       // all its processes have got a signal to end
 	exited    bool       // the command itself was waited for, so its id is no longer ours
 	killed    bool
 	unkept    bool // the keeper is gone
+
+	cutBy syscall.Signal // the last signal that may have ended background work, or 0
+	cutAt time.Time
 }
 
-// watch returns when the command has ended. Unless it has ended by itself, watch also waits for all
-// processes of the command.
+// watch returns when the command has ended, and the processes that [Child.Done] waits for.
 func (c *Child) watch() {
 	for {
 		select {
@@ -72,6 +77,9 @@ func (c *Child) watch() {
 				tookKey := c.prompts && status.Exited()
 				if key := c.witness.dismiss(); c.terminal.lent && !tookKey && !isTimeout(status) {
 					c.key = key
+				}
+				if c.waits {
+					c.awaitBackground()
 				}
 				if !c.free {
 					c.hadOthers = c.wasKilled && c.hasOthers()
@@ -114,8 +122,13 @@ func (c *Child) look() syscall.WaitStatus {
 	c.exited = true
 	othersMayStay := !c.ending && !c.single
 	c.wasKilled = othersMayStay && showsKill(status)
-	c.free = othersMayStay && !c.wasKilled
+	byItself := othersMayStay && !c.wasKilled
+	c.free = byItself && (c.close || isEmpty(c.pgid))
 	c.gone = c.free
+	if byItself && !c.free {
+		c.waits = true
+		c.spareDaemons()
+	}
 	return status
 }
 
@@ -145,8 +158,8 @@ func (c *Child) Unkept() bool {
 }
 
 // Done is closed when the command has ended and was waited for, and the terminal is ours again.
-// Background processes of the command run on, unless the command was killed or asked to end, or
-// [Config.SingleChild] is set: then Done waits for them too.
+// Done also waits until the command's process group is empty, unless [Config.Close] is set. Daemons, which have left the
+// group, run on. If the command was killed or asked to end, or [Config.SingleChild] is set, Done waits for all processes.
 func (c *Child) Done() <-chan struct{} { return c.over }
 
 // LeftOthers reports whether the command has ended by itself, and processes that it started run on.
@@ -160,5 +173,6 @@ func (c *Child) hasOthers() bool {
 	return !isGone(c.pgid) || strays(c.mark, c.pgid, 0)+c.tree.signal(0) > 0
 }
 
-// Status is the command's exit status, or 128+n if signal n ended it. Call it after Done.
+// Status is the command's exit status, or 128+n if signal n ended it. If the command has succeeded, but signal n has cut
+// off its background processes, it is 128+n too. Call it after Done.
 func (c *Child) Status() int { return c.exit }

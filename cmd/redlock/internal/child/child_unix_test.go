@@ -154,8 +154,8 @@ func waitUntilReaped(t *testing.T, pid int) {
 	require.Eventually(t, func() bool { return syscall.Kill(pid, 0) == syscall.ESRCH }, roletest.Patience, time.Millisecond)
 }
 
-func TestWhatACommandLeavesRunningInTheBackgroundRunsOn(t *testing.T) {
-	c, output := startScript(t, `sleep 600 & echo $!`)
+func TestWithCloseWhatACommandLeavesInTheBackgroundRunsOn(t *testing.T) {
+	c, output := start(t, Config{Argv: []string{"/bin/sh", "-c", `sleep 600 & echo $!`}, Close: true})
 	pid, err := strconv.Atoi(strings.TrimSpace(roletest.ReadLine(t, output)))
 	require.NoError(t, err)
 	waitFor(t, c)

@@ -13,16 +13,21 @@ import (
 )
 
 // Child is a running command in a job object, together with the processes it starts. They end with
-// the command, and with us, however we end. A process that Windows creates outside the job object,
+// us, however we end. A process that Windows creates outside the job object,
 // as it does for WMI, is out of reach: see docs/limits.md#windows. Safe for concurrent
 // use.
 type Child struct {
 	cmd    *exec.Cmd
 	keeper *keeper
+	config Config
 	over   chan struct{}
+	left   bool // see LeftOthers; only wait writes it
 
 	mu      sync.Mutex
 	ended   bool
+	ending  bool           // somebody wants the command to end
+	waits   bool           // the command has ended by itself, and the other processes are awaited
+	cutBy   syscall.Signal // what has ended that wait, or 0
 	job     windows.Handle
 	process windows.Handle // keeps the process id from being given to another one; both are closed when ended is set
 }
@@ -40,14 +45,15 @@ func Start(config Config) (*Child, error) {
 			k.goOn(config.GoOn)
 		}
 	}
-	c, err := startInJob(config.command(), k)
+	c, err := startInJob(config, k)
 	if err != nil {
 		k.dismiss()
 	}
 	return c, err
 }
 
-func startInJob(cmd *exec.Cmd, k *keeper) (*Child, error) {
+func startInJob(config Config, k *keeper) (*Child, error) {
+	cmd := config.command()
 	// Suspended, so it starts nothing before it is in the job.
 	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.CREATE_NEW_PROCESS_GROUP | windows.CREATE_SUSPENDED}
 	if err := keepLine(cmd); err != nil {
@@ -66,7 +72,7 @@ func startInJob(cmd *exec.Cmd, k *keeper) (*Child, error) {
 		_ = cmd.Wait() // it was killed
 		return nil, errors.Join(err, windows.CloseHandle(job))
 	}
-	c := &Child{cmd: cmd, keeper: k, over: make(chan struct{}), job: job, process: process}
+	c := &Child{cmd: cmd, keeper: k, config: config, over: make(chan struct{}), job: job, process: process}
 	go c.wait()
 	return c, nil
 }
@@ -77,17 +83,19 @@ func newJob() (windows.Handle, error) {
 	if err != nil {
 		return 0, fmt.Errorf("create a job object: %w", err)
 	}
-	limits := windows.JOBOBJECT_EXTENDED_LIMIT_INFORMATION{
-		BasicLimitInformation: windows.JOBOBJECT_BASIC_LIMIT_INFORMATION{
-			LimitFlags: windows.JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE,
-		},
-	}
-	_, err = windows.SetInformationJobObject(job, windows.JobObjectExtendedLimitInformation,
-		uintptr(unsafe.Pointer(&limits)), uint32(unsafe.Sizeof(limits)))
-	if err != nil {
+	if err := setLimits(job, windows.JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE); err != nil {
 		return 0, errors.Join(fmt.Errorf("set the limits of a job object: %w", err), windows.CloseHandle(job))
 	}
 	return job, nil
+}
+
+func setLimits(job windows.Handle, flags uint32) error {
+	limits := windows.JOBOBJECT_EXTENDED_LIMIT_INFORMATION{
+		BasicLimitInformation: windows.JOBOBJECT_BASIC_LIMIT_INFORMATION{LimitFlags: flags},
+	}
+	_, err := windows.SetInformationJobObject(job, windows.JobObjectExtendedLimitInformation,
+		uintptr(unsafe.Pointer(&limits)), uint32(unsafe.Sizeof(limits)))
+	return err
 }
 
 // admit puts a suspended process into the job, tells the keeper, and has the process go on.
@@ -146,22 +154,26 @@ func (c *Child) wait() {
 	defer close(c.over)
 	defer c.keeper.dismiss()
 	_ = c.cmd.Wait() // status tells
+	if c.beginWait() {
+		c.awaitBackground()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ended = true
 	_ = windows.CloseHandle(c.process)
-	_ = windows.CloseHandle(c.job) // ends background processes
+	_ = windows.CloseHandle(c.job) // ends the remaining processes, unless beginWait has let them go
 }
 
 // Forward sends a Ctrl-Break, whatever the signal: a separate process group does not hear Ctrl-C.
-// It fails without a console. After the end of the command it does nothing, and neither do
-// Terminate and Kill.
-func (c *Child) Forward(os.Signal) error {
+// It fails without a console. If only background processes are left, they are killed after [Config.Grace].
+// After Done it does nothing, and neither do Terminate and Kill.
+func (c *Child) Forward(s os.Signal) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ended {
 		return nil
 	}
+	c.noteEnding(s.(syscall.Signal))
 	if err := windows.GenerateConsoleCtrlEvent(windows.CTRL_BREAK_EVENT, uint32(c.cmd.Process.Pid)); err != nil {
 		return fmt.Errorf("send Ctrl-Break to process group %d: %w", c.cmd.Process.Pid, err)
 	}
@@ -182,6 +194,7 @@ func (c *Child) Kill() error {
 	if c.ended {
 		return nil
 	}
+	c.noteEnding(syscall.SIGKILL)
 	if err := windows.TerminateJobObject(c.job, killedStatus); err != nil {
 		return fmt.Errorf("terminate the job object of process %d: %w", c.cmd.Process.Pid, err)
 	}
@@ -191,17 +204,25 @@ func (c *Child) Kill() error {
 // Unkept is false: the command goes on if its keeper ends.
 func (c *Child) Unkept() bool { return false }
 
-// LeftOthers is false: the job object ends them.
-func (c *Child) LeftOthers() bool { return false }
+// LeftOthers reports whether processes of the command run on because of [Config.Close]. Call it after Done.
+func (c *Child) LeftOthers() bool { return c.left }
 
-// StoppedOthers is always false, because the other processes end however the command does.
+// StoppedOthers is always false, because an exit code does not show that the command was killed.
 func (c *Child) StoppedOthers() bool { return false }
 
-// Done is closed when the command has ended. Its background processes are being ended then.
+// Done is closed when the command and its background processes have ended. With [Config.Close], they run on instead. If the
+// command was asked to end, or [Config.SingleChild] is set, they are being ended then.
 func (c *Child) Done() <-chan struct{} { return c.over }
 
-// Status is the command's exit code, 1 after Kill. Call it after Done.
-func (c *Child) Status() int { return c.cmd.ProcessState.ExitCode() }
+// Status is the command's exit code, 1 after Kill. If the command has succeeded, but signal n has cut off its background
+// processes, it is 128+n. Call it after Done.
+func (c *Child) Status() int {
+	status := c.cmd.ProcessState.ExitCode()
+	if c.cutBy != 0 {
+		return cutOff(status, c.cutBy)
+	}
+	return status
+}
 
 // Forwarded returns the signals for the command. Ctrl-C and Ctrl-Break arrive as the first one; the
 // end of the console, of the session and of the system as the second.

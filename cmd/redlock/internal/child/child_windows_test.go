@@ -2,11 +2,15 @@ package child
 
 import (
 	"bufio"
+	"errors"
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -29,10 +33,10 @@ func init() {
 		<-signals
 		os.Exit(7)
 	}
-	roletest.Roles["leave"] = func([]string) {
+	roletest.Roles["leave"] = func(args []string) {
 		grandchild := exec.Command(roletest.Program())
-		grandchild.Env = roletest.Playing("hang")
-		grandchild.Stdout = os.Stdout
+		grandchild.Env = roletest.Playing(append(args, "hang")[0])
+		grandchild.Stdin, grandchild.Stdout = os.Stdin, os.Stdout
 		if err := grandchild.Start(); err != nil {
 			panic(err)
 		}
@@ -55,8 +59,48 @@ func TestTheWholeJobEndsWithUs(t *testing.T) {
 	assert.Empty(t, roletest.ReadAll(t, output), "the command and the grandchild have let go of the output")
 }
 
-func TestWhatACommandLeavesRunningEndsWithIt(t *testing.T) {
-	c, output := play(t, "leave")
+// launch starts a command that leaves a process behind.
+func launch(t *testing.T, config Config) (*Child, *bufio.Reader) {
+	t.Helper()
+	config.Argv, config.Env = []string{roletest.Program()}, roletest.Playing("leave")
+	return start(t, config)
+}
+
+func TestBackgroundWorkIsAwaitedAndIsNoSuccessIfCutOff(t *testing.T) {
+	for want, end := range map[int]func(*Child) error{
+		130: func(c *Child) error { return c.Forward(os.Interrupt) },
+		143: (*Child).Terminate,
+		137: (*Child).Kill,
+	} {
+		told := make(chan []string, 1)
+		c, output := launch(t, Config{Grace: 100 * time.Millisecond, OnWait: func(names []string) { told <- names }})
+		select {
+		case names := <-told:
+			assert.Contains(t, strings.Join(names, " "), filepath.Base(roletest.Program()))
+		case <-c.Done():
+			require.FailNow(t, "the background process was not awaited")
+		}
+		_ = end(c) // without a console, only the kill works
+		waitFor(t, c)
+		assert.Equal(t, want, c.Status())
+		roletest.ReadAll(t, output) // ends only when the grandchild has
+	}
+}
+
+func TestWithCloseWhatACommandLeavesRunsOn(t *testing.T) {
+	input, feed, err := os.Pipe()
+	require.NoError(t, err)
+	defer input.Close()
+	c, output := start(t, Config{Argv: []string{roletest.Program(), "copy"}, Env: roletest.Playing("leave"), Close: true, stdin: input})
+	waitFor(t, c)
+	assert.True(t, c.LeftOthers())
+	_, err = feed.WriteString("alive")
+	require.NoError(t, errors.Join(err, feed.Close()))
+	assert.Equal(t, "alive", roletest.ReadAll(t, output))
+}
+
+func TestWithSingleChildWhatACommandLeavesEndsWithIt(t *testing.T) {
+	c, output := launch(t, Config{SingleChild: true})
 	waitFor(t, c)
 	assert.Zero(t, c.Status())
 	roletest.ReadAll(t, output) // ends only when the grandchild has

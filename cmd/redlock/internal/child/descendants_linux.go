@@ -62,6 +62,13 @@ func (d *descendants) follow(group, adopter int) {
 	d.group, d.adopter = group, adopter
 }
 
+// forgetOrphans leaves only the group and the descendants of its members as the command's processes.
+func (d *descendants) forgetOrphans() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.adopter, d.members = 0, nil
+}
+
 // note remembers the processes that belong to the command now. After their parents have ended, that may not show any more.
 func (d *descendants) note() {
 	d.mu.Lock()

@@ -30,11 +30,11 @@ func (c *Child) awaitRest() {
 	}
 	tick := time.NewTicker(lookForGroup)
 	defer tick.Stop()
-	rest := straysOf{mark: c.mark, group: c.pgid, tree: &c.tree}
+	rest := straysOf{mark: c.markToEnd(), group: c.pgid, tree: &c.tree}
 	for looks := lastLooks; looks > 0; {
 		gone, killed := c.lookForGroup()
 		if gone { // only now, because the group has had its signal
-			c.tree.askOrphans(c.mark)
+			c.tree.askOrphans(rest.mark)
 		}
 		if gone && rest.areGone(leftTo(killed)) {
 			return
@@ -61,16 +61,22 @@ func (c *Child) lookForGroup() (gone, killed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.gone {
-		// As the first process of a container we are the one to wait for orphans.
-		for pid := 1; pid > 0; pid, _ = syscall.Wait4(-c.pgid, nil, syscall.WNOHANG, nil) {
-		}
+		reapGroup(c.pgid)
 		c.gone = isGone(c.pgid)
 	}
 	return c.gone, c.killed
 }
 
+// reapGroup waits for the dead orphans in a group. They are our children if we are the first process of a container.
+func reapGroup(pgid int) {
+	for pid := 1; pid > 0; pid, _ = syscall.Wait4(-pgid, nil, syscall.WNOHANG, nil) {
+	}
+}
+
+func isEmpty(pgid int) bool { return syscall.Kill(-pgid, 0) == syscall.ESRCH }
+
 // isGone reports whether a process group has only zombies, if any process. macOS answers a signal to those with EPERM.
-func isGone(pgid int) bool { return syscall.Kill(-pgid, 0) == syscall.ESRCH || isDead(pgid) }
+func isGone(pgid int) bool { return isEmpty(pgid) || isDead(pgid) }
 
 // Terminate asks all processes of the command to end (SIGTERM). It wakes stopped
 // processes for that, and does not wait. From now on Done waits for all of them.
@@ -98,16 +104,25 @@ func (c *Child) end(s syscall.Signal) error {
 		c.mu.Unlock()
 		return nil
 	}
+	if c.waits {
+		c.tree.note() // the signal may end parents, and their orphans would then look like daemons
+		if !c.ending {
+			c.noteCut(s)
+		}
+		if s != syscall.SIGKILL {
+			s = syscall.SIGTERM // a shell makes its background processes ignore INT and QUIT
+		}
+	}
 	c.allAsked = true
 	c.ending, c.killed = true, c.killed || s == syscall.SIGKILL
 	err := c.signal(s)
 	if err == nil && s == syscall.SIGTERM && !c.suspended {
 		err = c.signal(syscall.SIGCONT)
 	}
-	pgid := c.pgid
+	pgid, mark := c.pgid, c.markToEnd()
 	c.mu.Unlock()
 	if pgid != 0 {
-		strays(c.mark, pgid, s)
+		strays(mark, pgid, s)
 	}
 	if s == syscall.SIGKILL {
 		c.tree.signal(s)

@@ -10,7 +10,8 @@ import (
 
 // Forward sends a signal to the group. A signal to end goes to all processes of the command, and Done waits for all of
 // them. With [Config.SingleChild] only the command gets the signal, and the others get SIGTERM once the command has
-// exited for any reason. When the command has ended Forward does nothing, like Terminate and Kill.
+// exited for any reason. While only background processes are left, a signal to end reaches them as SIGTERM. After Done,
+// Forward does nothing, like Terminate and Kill.
 func (c *Child) Forward(s os.Signal) error {
 	number := s.(syscall.Signal)
 	ends := number == syscall.SIGTERM || number == syscall.SIGINT || number == syscall.SIGQUIT || number == syscall.SIGABRT
@@ -26,6 +27,9 @@ func (c *Child) Forward(s os.Signal) error {
 func (c *Child) signalGroup(s syscall.Signal) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.waits && !c.ending && EndsWaitAtTerminal(s) {
+		c.noteCut(s)
+	}
 	return c.signal(s)
 }
 

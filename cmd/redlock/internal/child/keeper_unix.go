@@ -23,6 +23,7 @@ import (
 //	adopter 4710      the process that adopts the command's orphans, or 0
 //	on 15000 86400    the command may go on for so many milliseconds from that time of systemMillis
 //	group 4711        the process group of the command
+//	spare             the command has ended by itself, so its daemons are no longer killed
 //	done              the command has ended, and so does the keeper
 type keeper struct {
 	pipe      *os.File
@@ -121,6 +122,9 @@ func (t *target) learn(what, value string) {
 		t.tree.follow(t.group, t.adopter)
 	case "adopter":
 		t.adopter, _ = strconv.Atoi(value)
+	case "spare":
+		t.mark = ""
+		t.tree.forgetOrphans()
 	}
 }
 

@@ -21,6 +21,8 @@ func Start(config Config) (*Child, error) {
 		mark:    config.Mark,
 		grace:   config.Grace,
 		single:  config.SingleChild,
+		close:   config.Close,
+		onWait:  config.OnWait,
 		mayGoOn: config.MayGoOn,
 		changes: make(chan os.Signal, 1),
 		control: make(chan os.Signal, 8),

@@ -70,6 +70,10 @@ func (c *Child) goOn(may bool) {
 		_ = c.signal(syscall.SIGCONT) // a command that we may not signal was not stopped by us either
 		return
 	}
+	if c.waits && !c.ending {
+		c.tree.note()
+		c.noteCut(syscall.SIGKILL)
+	}
 	c.ending, c.killed = true, true
 	_ = c.signal(syscall.SIGKILL)
 }

@@ -79,6 +79,17 @@ func isDead(pgid int) bool {
 	})
 }
 
+// namesInGroup names the living processes of a group.
+func namesInGroup(pgid int) (names []string) {
+	for _, pid := range processes() {
+		if group, _ := unix.Getpgid(pid); group == pgid && !isZombie(pid) {
+			program, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
+			names = append(names, processName(string(bytes.TrimSpace(program)), pid))
+		}
+	}
+	return names
+}
+
 func isZombie(pid int) bool {
 	p, ok := readProcess(pid)
 	return !ok || p.isZombie

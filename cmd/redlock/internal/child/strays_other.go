@@ -11,6 +11,7 @@ func strays(string, int, syscall.Signal) int { return 0 }
 type descendants struct{}
 
 func (*descendants) follow(int, int)           {}
+func (*descendants) forgetOrphans()            {}
 func (*descendants) note()                     {}
 func (*descendants) signal(syscall.Signal) int { return 0 }
 func (*descendants) askOrphans(string)         {}

@@ -3,3 +3,5 @@
 package child
 
 func isDead(int) bool { return false }
+
+func namesInGroup(int) []string { return nil }

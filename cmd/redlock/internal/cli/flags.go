@@ -23,14 +23,12 @@ var flocksNames = map[string]string{
 // flocksOthers has the advice for those flags of flock(1) that run lacks, by letter and by name.
 var flocksOthers = map[string]string{
 	"c": shellAdvice, "command": shellAdvice,
-	"o": noDescriptor, "close": noDescriptor,
 	"F": mustStay, "no-fork": mustStay,
 	"u": releaseAdvice, "unlock": releaseAdvice,
 }
 
 const (
 	shellAdvice   = "; a line for the shell is given as: -- sh -c '…'"
-	noDescriptor  = "; leave it out, because the command never inherits the lock"
 	mustStay      = "; leave it out, because redlock must go on running to renew the lock"
 	releaseAdvice = "; the lock is released when the command ends"
 )

@@ -55,6 +55,7 @@ type run struct {
 	exclusive bool
 
 	singleChild bool
+	close       bool
 
 	exitHeld, exitNoQuorum, exitLost int
 }
@@ -89,6 +90,7 @@ func (r *run) cobraCommand() *cobra.Command {
 	flags.DurationVar(&r.grace, "grace", 0, "`time` from asking the command to stop until killing it, at most ttl/3 "+
 		"(default ttl/4)")
 	flags.BoolVar(&r.singleChild, "single-child", false, "pass signals only to the command, not to the processes it starts")
+	flags.BoolVarP(&r.close, "close", "o", false, "release the lock when the command ends, and let its background processes run on")
 	flags.BoolVar(&r.fence, "fence", false, "set REDLOCK_FENCE to a number that grows with each lock on the key")
 	flags.StringVar(&r.owner, "owner", "", "`name` of the holder, shown to others (default host:pid)")
 	flags.BoolVar(&r.passNodes, "pass-nodes", false,
@@ -137,6 +139,8 @@ func (r *run) settings(given func(flag string) bool) error {
 		return errors.New("give either --nonblock or --wait")
 	case r.exclusive && r.holders.Permits() > 1:
 		return errors.New("give either --exclusive or --holders")
+	case r.close && r.singleChild:
+		return errors.New("give either --close, which lets background processes run on, or --single-child, which ends them")
 	case reader && r.exclusive:
 		return errors.New("give either --shared or --exclusive")
 	case reader && r.minHold != 0:

@@ -31,6 +31,7 @@ func (r *run) hold(lock *redlock.Lock, signals <-chan os.Signal) error {
 	config := child.Config{
 		Argv: r.command, Env: r.environment(lock), Mark: cli.TokenVariable + "=" + lock.Token(),
 		MayGoOn: g.mayGoOn, GoOn: g.keeperLimit(), Grace: max(r.grace, time.Second), SingleChild: r.singleChild,
+		Close: r.close, OnWait: r.tellBackground,
 	}
 	if r.app.Keeper != nil {
 		config.Keeper = r.app.Keeper()

@@ -32,6 +32,18 @@ func (r *run) tellPause(line string) {
 	}
 }
 
+// tellBackground prints why the run goes on after its command. It does so under cron too, because a process that never
+// ends would make all later runs skip the job.
+func (r *run) tellBackground(processes []string) {
+	const most = 5
+	names := strings.Join(processes[:min(most, len(processes))], ", ")
+	if len(processes) > most {
+		names += " and others"
+	}
+	r.tell("the command has ended, but the lock is kept until its background processes end: %s; "+
+		"if they need no lock, add -o (--close)", names)
+}
+
 // explainPause adds to an error why a run without --wait has not outlasted a pause. It does not suggest --wait for a
 // scheduled job, which would then run on every machine.
 func (r *run) explainPause(err error) error {
