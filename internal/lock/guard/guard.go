@@ -137,14 +137,23 @@ func (g *Guard) StartedAlone(node int) bool {
 	return false
 }
 
-// AwaitsNews reports whether another node has not answered since this one started, and so may yet show that it started alone.
+// AwaitsNews reports whether an older node has not answered since this one started, and so may yet show that it started alone.
 func (g *Guard) AwaitsNews(node int) bool {
-	for i := range g.heard {
-		if i != node && !g.Identity(node).Started.Over(g.lastHeard(i)) {
+	n := g.Identity(node)
+	for i, m := range *g.nodes.Load() {
+		if i != node && (m.Runs == 0 || m.isBefore(n)) && !n.Started.Over(g.lastHeard(i)) {
 			return true
 		}
 	}
 	return false
+}
+
+// Runs returns how many runs of all nodes have been seen.
+func (g *Guard) Runs() (runs int32) {
+	for _, n := range *g.nodes.Load() {
+		runs += n.Runs
+	}
+	return runs
 }
 
 // StartedSince reports whether the node may have started, and lost its keys, after then.

@@ -79,6 +79,7 @@ func (l *Lease) Detach() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.checkTime(l.nodes.Now())
+	l.checkGaps() // the next handle will know of no late restore
 	if l.stage != held {
 		return false
 	}

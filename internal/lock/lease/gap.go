@@ -44,6 +44,9 @@ func (l *Lease) hasGapOn(i int) bool { return l.isGap(i, l.restorationOn(i)) }
 
 // isGap reports whether node i may have given the key to another client, if this is how its token came back.
 func (l *Lease) isGap(i int, token restoration) bool {
+	if l.doubted != 0 && l.doubted != l.nodes.Guard.Runs() { // a further restart has wiped out what could have cleared the lease
+		return true
+	}
 	switch token {
 	case inTime:
 		return false
@@ -112,16 +115,25 @@ func (l *Lease) noteGap(i int, outcome wire.Outcome, needed clock.Instant) {
 // checkKnownGaps is checkGaps for when no success is about to be reported, so that the verdict on a late restore can wait. A holder
 // that was paused meets its near nodes first, and must not lose its lock before a distant one has told that it never restarted.
 func (l *Lease) checkKnownGaps() {
-	g, known := l.nodes.Guard, 0
+	g, known, unclear := l.nodes.Guard, 0, 0
+	runs := g.Runs()
 	for i := range l.on {
 		token := l.restorationOn(i)
-		mayBeCleared := token == late && !g.Brief && !g.Identity(i).Replaced && g.AwaitsNews(i)
-		if l.isGap(i, token) && !mayBeCleared {
+		switch {
+		case !l.isGap(i, token):
+		case token == late && !g.Brief && !g.Identity(i).Replaced && g.AwaitsNews(i):
+			unclear++
+		default:
 			known++
 		}
 	}
-	if known >= l.nodes.Quorum {
+	switch {
+	case known >= l.nodes.Quorum:
 		l.checkGaps()
+	case known+unclear < l.nodes.Quorum:
+		l.doubted = 0
+	case l.doubted == 0:
+		l.doubted = runs
 	}
 }
 
@@ -145,6 +157,7 @@ func (l *Lease) checkGaps() (isSound bool) {
 // forgetGaps is called after a won renewal if a quorum has the token and no gap. No other client can have had the lock then,
 // so the gaps on the other nodes no longer matter.
 func (l *Lease) forgetGaps() {
+	l.doubted = 0
 	for i := range l.on {
 		l.on[i].found = inTime
 	}

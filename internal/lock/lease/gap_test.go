@@ -157,6 +157,27 @@ func TestALockIsLostOnlyIfARivalMayHaveHadAQuorumOfItsRestartedNodes(t *testing.
 			s.restartedTogether(0, 1)
 			s.renewOn(0, 1)
 		}, ErrLost},
+		{"the silent node has restarted just before the others, so it cannot clear them", func(s restartStory) {
+			s.pass(time.Second)
+			s.meet(2, 0)
+			s.restore(2, foundFree)
+			s.pass(10 * time.Second)
+			for i := range 2 {
+				s.meet(i, 9500*time.Millisecond)
+				s.restore(i, foundFree)
+			}
+		}, ErrLost},
+		{"the handle would be detached before the distant node has told", func(s restartStory) {
+			s.restartedTogether(0, 1)
+			s.Detach()
+		}, ErrLost},
+		{"one of the two restarts again, and is restored in time, before the distant node has told", func(s restartStory) {
+			s.restartedTogether(0, 1)
+			s.pass(5 * time.Second)
+			s.meet(0, 0)
+			s.restore(0, foundFree)
+			s.renewOn(0, 1)
+		}, ErrLost},
 		{"a rival has got the key on both all the same", func(s restartStory) {
 			s.restartedAlone(0, foundRival)
 			s.restartedAlone(1, foundRival)
