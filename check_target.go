@@ -6,6 +6,7 @@ import (
 
 	"github.com/redlock-go/redlock/check"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/transport/node"
@@ -77,12 +78,18 @@ func (t checkTarget) Owe(key, token string, ttl time.Duration) {
 	t.node.Owe(debt)
 }
 
+// checkedTTL is the TTL for which Check judges whether a server may evict locks, unless WithMaxTTL is longer.
+const checkedTTL = 20 * time.Second
+
 func (t checkTarget) Suspicions() check.Suspicions {
 	now, id := t.set.Now(), t.node.Identity()
 	s := check.Suspicions{Restarted: -1, RanAhead: -1, Silent: id.Silent && id.Runs > 0, SentinelWait: t.node.SentinelWait}
 	s.LastGate = t.node.LastGate
 	if why := t.node.Unguarded(); why != nil {
 		s.Unguarded = why.Error()
+	}
+	if why := t.set.Guard.Barred(t.node.Index, guard.Request{TTL: checkedTTL}); why != nil {
+		s.Barred, s.Denied = why.Error(), t.set.Guard.Denial(t.node.Index) != nil
 	}
 	if id.Runs > 1 {
 		s.Restarted = max(0, now.Ago(id.Started))

@@ -216,7 +216,7 @@ func (l *Locker) hooksOf(n *nodeset.Node) (h nodeset.Hooks) {
 	}
 	h.Unguarded = func(why error) {
 		o.log.Warn("redlock: the node's restarts go unnoticed, so it may grant a lock that is still held: "+
-			"allow INFO, or persist every write", "node", n.Name, "error", why)
+			"use a server whose INFO has a run_id, or persist every write", "node", n.Name, "error", why)
 	}
 	h.Wake = func(message string) { l.lines.Wake(n.Index, message) }
 	h.Missed = func() { l.lines.WakeAll(n.Index) }

@@ -180,7 +180,7 @@ const (
 
 	// GuardOff counts the votes of all nodes, and restores keys only by renewals. If a node restarts
 	// without its keys, it can then help to grant a held key again. Use GuardOff only in tests that
-	// start a server of their own, or if the nodes keep every write.
+	// start a server of their own, or if the nodes keep every write and evict no key.
 	GuardOff
 
 	// GuardBrief withholds a node's vote for only 2 s after a restart or failover, and calls wait for that. So a holder that is
@@ -201,9 +201,11 @@ const (
 // from when the Locker meets the new server. The manual has the [details and the limits].
 //
 // The guard recognises a node by the run_id in INFO. If a node has never told one and refuses that for good, its votes
-// count all the same; NodeStats.Unguarded, the log and Check report that. Any other node has no vote until it tells it.
+// count all the same; NodeStats.Unguarded, the log and Check report that. Any other node has no vote until it tells it,
+// and that includes a node whose user lacks the right to INFO. Nor does a server vote while it is [about to evict] locks.
 //
 // [details and the limits]: https://github.com/redlock-go/redlock/blob/main/docs/safety.md#restarts
+// [about to evict]: https://github.com/redlock-go/redlock/blob/main/docs/safety.md#eviction
 func WithRestartGuard(mode GuardMode) Option { return func(c *config) { c.guard = mode } }
 
 // WithMaxTTL is the longest TTL that any client uses on these nodes, for the restart guard. Set it

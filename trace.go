@@ -185,10 +185,12 @@ type Stats struct {
 
 // NodeStats is a snapshot of one node.
 //
-// A node is up unless it is unreachable, refuses every lock, has begun to refuse INFO or hide its run_id, is loading its
-// data, is the same server as another node, or has taken the node timeout for its latest answer. With GuardOff, INFO and
-// loading count only if a lock is refused. A node is up during the first contact, and while the restart guard withholds
-// its vote. Only a refused lock shows that a server is full, so an idle Locker calls it up. An idle Locker notices within
+// A node is up unless it is unreachable, refuses every lock, denies INFO to its user, has begun to refuse INFO or hide its
+// run_id, is loading its data, is about to evict locks, is the same server as another node, or has taken the node timeout
+// for its latest answer. With GuardOff, eviction does not count, and INFO and loading count only if a lock is refused. A
+// node is up during the first contact, and while it is too young to vote.
+//
+// Only a refused lock shows that a server is full, so an idle Locker calls it up. An idle Locker notices within
 // 5 s that a slow node has recovered, within 10 s that a node is no longer a duplicate, and within 15 s that it is not full.
 type NodeStats struct {
 	Node      string

@@ -218,7 +218,7 @@ func (s *survey) noExpiryPrecision(f *facts) remark {
 }
 
 func (s *survey) noRunID(f *facts) remark {
-	if f.Err != nil || !f.hidesRun() || f.seen.Silent || f.sameAnswer() != "" {
+	if f.Err != nil || !f.hidesRun() || f.seen.Silent || f.seen.Denied || f.sameAnswer() != "" {
 		return remark{}
 	}
 	const fact = "does not report a run_id, so restarts and duplicate addresses go unnoticed"
@@ -263,7 +263,7 @@ func (s *survey) forgetsOnRestart(f *facts) remark {
 		return remark{}
 	case s.GuardOff:
 		return critical("%s, and GuardOff ignores that: use GuardAuto, or %s", fact, advice)
-	case f.hidesRun():
+	case f.hidesRun() && !f.seen.Denied:
 		return critical("%s, and the restart guard cannot notice it without a run_id: use %s", fact, advice)
 	}
 	return info("%s; the restart guard handles this", fact)
@@ -272,6 +272,8 @@ func (s *survey) forgetsOnRestart(f *facts) remark {
 // voteWithheld is about votes withheld by the restart guard, except those of young nodes.
 func (s *survey) voteWithheld(f *facts) remark {
 	switch {
+	case f.seen.Barred != "":
+		return critical("%s", oneLine(f.seen.Barred, 1000))
 	case f.seen.Silent && !s.GuardOff:
 		return critical("told its run_id before but does not any more, so it may have restarted: " +
 			"it has no vote until it tells it again; allow INFO")
@@ -318,7 +320,7 @@ func (s *survey) guardsAnswer(f *facts) string {
 		return "it is still loading its data, and cannot vote before it has finished; check again then"
 	case s.GuardOff:
 		return "it votes (GuardOff), even if it lost keys that are held"
-	case f.hidesRun() && !f.seen.Silent:
+	case f.hidesRun() && !f.seen.Silent && !f.seen.Denied:
 		return "it votes, since it does not tell its run_id, even if it lost keys that are held"
 	case s.GuardBrief:
 		return "it votes after 2s (GuardBrief), which holders have to restore their keys"

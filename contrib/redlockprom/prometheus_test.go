@@ -189,10 +189,8 @@ func TestEveryAlertFiresOnRealServersAndTheDashboardHasData(t *testing.T) {
 	require.NoError(t, admin.ClientKillByFilter(t.Context(), "type", "normal").Err())
 	p.eventually(`ALERTS{alertname="RedlockNodeMisconfigured",cause="auth"}`, p.finds)
 
-	hiding := redis.NewClient(&redis.Options{Addr: nodes[1].Addr()})
-	defer func() { _ = hiding.Close() }()
-	require.NoError(t, hiding.Do(t.Context(), "acl", "setuser", "default", "-info").Err())
-	blind, err := redlock.Open([]string{nodes[1].URL(), "redis+sentinel://" + nodes[2].Addr() + "?master_name=m"})
+	hiding := redistest.ForTest(t, 1, "--rename-command", "info", "hidden-info")[0]
+	blind, err := redlock.Open([]string{hiding.URL(), "redis+sentinel://" + nodes[2].Addr() + "?master_name=m"})
 	require.NoError(t, err)
 	defer func() { _ = blind.Close() }()
 	metrics.Watch(blind)

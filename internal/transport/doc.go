@@ -11,6 +11,7 @@
 //	node      when a call is sent, when a node is down, and releases that it has missed
 //	address   URLs, client options, TLS and secrets that change
 //	slotdate  which slots of a Cluster may lack keys
+//	eviction  which servers are about to evict keys
 //
 // The others are in internal, where only this layer can import them. Each imports only those below it:
 //

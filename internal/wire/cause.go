@@ -11,7 +11,7 @@ var causes = []struct {
 	{"auth", []string{"noauth", "wrongpass", "password", "credentials provider", "'auth'", "`auth`"}},
 	{"permission", []string{"noperm", "acl failure", "user executing the script"}},
 	{"replica", []string{"readonly ", "masterdown "}},
-	{"full", []string{"out of memory", "max number of clients"}},
+	{"full", []string{"out of memory", "nearly full", "max number of clients"}},
 	{"loading", []string{"still loading"}},
 	{"duplicate", []string{"the same server as"}},
 	{"tls", []string{"tls: ", "x509: ", ": the node speaks tls"}},

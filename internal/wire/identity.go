@@ -9,6 +9,9 @@ var (
 	InfoReplication = []any{"info", "replication"}
 )
 
+// InfoDefault asks for the sections that package eviction reads, among others.
+var InfoDefault = []any{"info", "default"}
+
 // Identity is what a server has said about itself.
 type Identity struct {
 	Server, Persistence, Replication Value

@@ -21,6 +21,9 @@ var (
 	keyCause = regexp.MustCompile(
 		`^(WRONGTYPE|CROSSSLOT|CLUSTERDOWN the primary of slot|TRYAGAIN|FENCEFULL)\b|permissions to access|can't access`)
 
+	// aclCause matches the refusals of an ACL, also where a Cluster that poses as one server quotes them.
+	aclCause = regexp.MustCompile(`(?i)\bNOPERM\b|ACL failure in script|the user executing the script can't`)
+
 	// lastingCause matches the wording with which servers, scripts and proxies refuse a command for what it is.
 	lastingCause = regexp.MustCompile(`(?i)` + strings.Join([]string{
 		`^NOPERM\b`, `ACL failure in script`, `the user executing the script can't`,
@@ -48,6 +51,17 @@ func replyMatches(err error, cause *regexp.Regexp) bool {
 // DeniesKey reports whether err says that the user may run a command, but not with this key.
 func DeniesKey(err error) bool {
 	return answers(err, "noperm") && strings.Contains(err.Error(), "permissions to access")
+}
+
+// DeniesCommand reports whether err says that the user may not run a command, whatever its key.
+func DeniesCommand(err error) bool { return replyMatches(err, aclCause) && !IsAboutKey(err) }
+
+// RightToIdentify returns the ACL rule that ends the denial of a question who a node is.
+func RightToIdentify(denial error) string {
+	if strings.HasPrefix(denial.Error(), ClusterRefuses+"CLUSTER SLOTS") {
+		return "+cluster|slots"
+	}
+	return "+info"
 }
 
 // CrossesSlots reports whether err says that the keys of a command lie in different slots.

@@ -260,7 +260,7 @@ func (w *Waiter) Report(failure *lease.Failure) {
 func (w *Waiter) outage() *lease.Failure {
 	nodes, f := w.advisers.Nodes, &lease.Failure{Op: lease.OpAcquire, TTL: w.request.TTL}
 	for i, n := range nodes.All() {
-		err := cmp.Or(n.Health(), nodes.Guard.Withheld(i, w.request.Request, nodes.Now()))
+		err := cmp.Or(n.Health(), nodes.Guard.Barred(i, w.request.Request), nodes.Guard.Withheld(i, w.request.Request, nodes.Now()))
 		if err != nil {
 			f.Tally.Failed++
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/transport/eviction"
 	"github.com/redlock-go/redlock/internal/transport/slotdate"
 )
 
@@ -27,6 +28,9 @@ type Guard struct {
 	heard  []atomic.Int64  // by node, since opened: when the latest answered command was sent
 	slots  []slotdate.Book // by node; only a Cluster has dates
 
+	memory  []eviction.Book         // by node
+	denials []atomic.Pointer[error] // by node
+
 	mu    sync.Mutex
 	nodes atomic.Pointer[[]Identity] // read without mu, replaced under it
 }
@@ -35,6 +39,7 @@ type Guard struct {
 func New(s Settings, names []string, now clock.Instant) *Guard {
 	g := &Guard{Settings: s, names: names, opened: now, heard: make([]atomic.Int64, len(names))}
 	g.slots = make([]slotdate.Book, len(names))
+	g.memory, g.denials = make([]eviction.Book, len(names)), make([]atomic.Pointer[error], len(names))
 	g.nodes.Store(new(make([]Identity, len(names))))
 	return g
 }

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -97,6 +98,9 @@ func (x *operation) depart(i int) bool {
 func (x *operation) withheld(i int) (why error) {
 	l, g := x.lease, x.lease.nodes.Guard
 	request := guard.Request{TTL: x.ttl, MinHold: l.minHold, Key: l.keyName(0)}
+	if barred := g.Barred(i, request); barred != nil && x.cmd.op == OpAcquire {
+		return barred
+	}
 	switch {
 	case x.cmd == resumeCmd && g.StartedSince(i, l.start): // Resume continues a lease, so earlier restarts do not matter
 		why = errRestartedInCall
@@ -127,7 +131,7 @@ func (x *operation) checkGrant(i int, a *answer, identified bool) {
 	}
 	switch {
 	case !identified:
-		a.err = errUnidentified
+		a.err = cmp.Or(x.lease.nodes.Guard.Denial(i), errUnidentified)
 	case x.round.IsStale(i): // the node has disconnected or restarted since the call was sent, so check its age again
 		a.err = x.withheld(i)
 	case x.lease.nodes.Node(i).IsCluster(): // this reply may have revealed a new primary for the key, so check again

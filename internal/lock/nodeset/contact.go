@@ -109,7 +109,8 @@ func (s *Set) countVoters(r guard.Request) (voters, down int, connecting []int) 
 // CanVote reports whether node i can vote on an acquire now.
 func (s *Set) CanVote(i int, r guard.Request) bool {
 	n := s.nodes[i]
-	return n.Introduced() && !n.IsDown() && s.Guard.SameServer(i) == nil && s.Guard.Withheld(i, r, s.Now()) == nil
+	return n.Introduced() && !n.IsDown() && s.Guard.SameServer(i) == nil && s.Guard.Barred(i, r) == nil &&
+		s.Guard.Withheld(i, r, s.Now()) == nil
 }
 
 // AwaitVoters is called after a round has failed for lack of votes; reasons holds why each node did not grant. It waits
@@ -160,7 +161,7 @@ func (s *Set) QuorumAt(r guard.Request, now clock.Instant, afterRestarts bool) (
 	for i, n := range s.nodes {
 		id := n.Identity()
 		hidesRun := id.Silent && id.Runs > 0
-		if !n.Introduced() || n.Err() != nil || hidesRun {
+		if !n.Introduced() || n.Err() != nil || hidesRun || s.Guard.Barred(i, r) != nil {
 			continue
 		}
 		switch wait := s.Guard.VotesIn(i, r, now); {

@@ -85,13 +85,13 @@ func newNode(s *Set, i int, e transport.Endpoint) *Node {
 	options := node.Options{
 		Index: i, Timeout: s.cfg.Timeout, UrgentTimeout: s.cfg.UrgentTimeout, Clock: s.cfg.Now, Pulse: s.Pulse, Chance: s.Chance,
 		Scripts: s.cfg.Scripts.All(), Release: s.cfg.Scripts.Release, Renew: s.cfg.Scripts.Renew,
-		Prefix: s.cfg.Prefix, Closed: ErrClosed, Trusted: s.Guard.Off, Dates: s.Guard.Slots(i),
+		Prefix: s.cfg.Prefix, Closed: ErrClosed, Trusted: s.Guard.Off, Dates: s.Guard.Slots(i), Memory: s.Guard.Memory(i),
 	}
 	n.hooks = s.cfg.HooksOf(n)
 	n.hooks.Met = func(info string, err error, sent clock.Instant) (bool, error) {
 		told, unfit := s.identify(n, info, err, sent)
 		if unfit == nil || s.Guard.Off {
-			unfit = s.Guard.SameServer(i)
+			unfit = cmp.Or(s.Guard.SameServer(i), s.Guard.Barred(i, guard.Request{}))
 		}
 		return told, unfit
 	}
@@ -103,9 +103,16 @@ func newNode(s *Set, i int, e transport.Endpoint) *Node {
 // identify processes the node's reply to INFO; sent is when the INFO was sent. This is where a restart is noticed.
 // identify returns false if the node is able to identify itself, but this reply does not settle who it is. The node's
 // grants then do not count until a later reply does, and unfit says why, if the server is to blame. A node that has never
-// reported a run_id, and never will, votes without the restart guard.
+// reported a run_id, and never will, votes without the restart guard, unless only a right is missing.
 func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (told bool, unfit error) {
 	known := n.Identity().Runs > 0
+	if !known && !s.Guard.Off && wire.DeniesCommand(err) {
+		unfit = fmt.Errorf("it has no vote, because its restarts would go unnoticed: add %s to the rights of its user: %w",
+			wire.RightToIdentify(err), err)
+	}
+	if s.Guard.SetDenial(n.Index, unfit); unfit != nil {
+		return false, unfit
+	}
 	hidesForGood := !known && wire.IsLasting(err)
 	if wire.IsAboutKey(err) && !hidesForGood { // INFO needs a key in a Cluster, and only the first lock may show an allowed key
 		return false, nil

@@ -50,6 +50,9 @@ func (s *Set) FindVacancies(ctx context.Context, keys []string, permits []int, r
 }
 
 func (s *Set) withheld(i int, r guard.Request) error {
+	if barred := s.Guard.Barred(i, r); barred != nil {
+		return barred
+	}
 	if young := s.Guard.Withheld(i, r, s.Now()); young != nil {
 		return WithheldError{Reason: young}
 	}

@@ -137,7 +137,7 @@ func TestAGrantDoesNotCountOnTheWordOfAReplica(t *testing.T) {
 }
 
 func TestAClusterVotesUnguardedOnlyIfAllItsPrimariesRefuseForGood(t *testing.T) {
-	const lasting, passing = "NOPERM this user has no permissions to run the 'info' command", "BUSY"
+	const lasting, passing = "ERR unknown command 'INFO'", "BUSY"
 	for _, replies := range [][2]string{{passing, passing}, {lasting, passing}, {passing, lasting}, {lasting, lasting}} {
 		world.Run(t, 2, func(t *testing.T, w *world.World) {
 			for i, f := range w.Nodes {
@@ -180,11 +180,11 @@ func TestKeysOfAPrimaryAreGrantedSoonAfterItCanBeReachedAgain(t *testing.T) {
 	})
 }
 
-// An operator grants the right to INFO while the Locker runs, which then asks again within ten seconds.
+// An operator enables INFO while the Locker runs, which then asks again within ten seconds.
 func TestClusterIsGuardedOnceItsPrimariesAllowInfo(t *testing.T) {
 	world.Run(t, 2, func(t *testing.T, w *world.World) {
 		w.Each(func(f *world.Node) {
-			refuse(f, "INFO", "NOPERM this user has no permissions to run the 'info' command")
+			refuse(f, "INFO", "ERR unknown command 'INFO'")
 		})
 		l := openSharded(w)
 		w.Hold(l, "orders", time.Minute)

@@ -63,8 +63,7 @@ func TestAnUnfinishedLoginGrantsNoLockAndTellsWhy(t *testing.T) {
 
 func TestANodeThatRefusesINFOForGoodVotesAndIsReportedUntilItTells(t *testing.T) {
 	for _, reply := range []string{
-		"ERR unknown command 'INFO'", "NOPERM this user has no permissions to run the 'info' command",
-		"ERR section (server) is not supported",
+		"ERR unknown command 'INFO'", "ERR section (server) is not supported",
 	} {
 		world.Run(t, 1, func(t *testing.T, w *world.World) {
 			var log logbook
@@ -152,7 +151,6 @@ func TestAnOldServerWithoutHELLOAndCLIENTSETINFOWorks(t *testing.T) {
 func TestANodeWithoutINFOIsUnknownNotWithheld(t *testing.T) {
 	for _, reply := range []string{
 		"ERR unknown command 'INFO'",
-		"NOPERM this user has no permissions to run the 'info' command",
 		"ERR syntax error",
 	} {
 		for name, open := range openAndNew {

@@ -42,7 +42,7 @@ func TestRealServersCheckTellsOfMissingRightsAndShowsNoPassword(t *testing.T) {
 		"no-channel":   {[]any{"resetchannels"}, nil, []string{"warning no-publish-permission 0"}},
 		"other-keys":   {[]any{"resetkeys", "~lock:*"}, nil, []string{"warning no-key-permission 0"}},
 		"prefixed":     {[]any{"resetkeys", "~lock:*", "~{lock:*"}, []redlock.Option{redlock.WithKeyPrefix("lock:")}, nil},
-		"no-info":      {[]any{"-info"}, nil, []string{"critical forgets-on-restart 0", "critical no-run-id 0"}},
+		"no-info":      {[]any{"-info"}, nil, []string{"critical vote-withheld 0"}},
 		"no-subscribe": {[]any{"-subscribe"}, nil, []string{"warning no-publish-permission 0"}},
 		"no-config":    {[]any{"-config"}, nil, nil},
 		"no-time":      {[]any{"-time"}, nil, []string{"warning no-permission-beside 0"}},

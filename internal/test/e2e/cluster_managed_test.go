@@ -122,7 +122,7 @@ func TestClusterThatHidesItsPrimariesIsReportedAndAskedAgain(t *testing.T) {
 		"wrapper": forbidsInfoInScripts,
 		"ClusterClient": func(command []string) (v redistest.Verdict) {
 			if command[0] == "info" {
-				v.Error = "NOPERM this user has no permissions to run the 'info' command"
+				v.Error = "ERR unknown command 'info'"
 			}
 			return v
 		},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/transport/eviction"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -19,7 +20,7 @@ const (
 	WatchedPeriod = 500 * time.Millisecond // for any other watched node
 	unknownPeriod = time.Second            // for any other node that is not Known
 	opaquePeriod  = 5 * time.Second        // for any other node that is slow, or over an opaque client
-	idlePeriod    = 10 * time.Second
+	idlePeriod    = eviction.Period
 )
 
 // The states of a watch. It ends only with the worker's next timer, so that a caller that takes one lock after the other
@@ -97,6 +98,13 @@ func (c *conn) askInfo(now pulse.Moment) {
 		add(wire.InfoPersistence, &id.Persistence)
 	}
 	if !known || now.Clock.Since(c.askedRole) >= idlePeriod {
+		if c.node.Memory.MayEvict() && !c.node.IsCluster() {
+			c.out.addOwn(wire.InfoDefault, func(a Answer) {
+				if a.Err == nil && a.Reply.Err() == nil {
+					c.noteMemory(a.Reply.Text)
+				}
+			})
+		}
 		c.askedRole = now.Clock
 		add(wire.InfoReplication, &id.Replication)
 	}
@@ -109,6 +117,13 @@ func (c *conn) askInfo(now pulse.Moment) {
 			c.node.rouse() // the next question may be due before it looks again
 		}
 	})
+}
+
+// noteMemory takes the default sections of INFO. The primaries of a Cluster are asked by its discovery instead.
+func (c *conn) noteMemory(info string) {
+	if n := c.node; !n.IsCluster() {
+		n.Memory.Saw(n.Clock(), eviction.Server{Info: info})
+	}
 }
 
 var errNewRun = errors.New("the server has restarted, or another one has taken its place")

@@ -15,6 +15,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/chance"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/transport/eviction"
 	"github.com/redlock-go/redlock/internal/transport/internal/cluster"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
 	"github.com/redlock-go/redlock/internal/transport/internal/opaque"
@@ -40,6 +41,7 @@ type Options struct {
 	Trusted bool          // a restart of the server does not matter
 	Hooks   Hooks
 	Dates   *slotdate.Book // is kept up to date if the node is a Redis Cluster, and not Trusted; may be nil
+	Memory  *eviction.Book // is kept up to date unless the node is Trusted; may be nil
 
 	// UrgentTimeout, unless it is 0, replaces Timeout where holders must hear of a restart or a failover.
 	UrgentTimeout time.Duration
@@ -131,7 +133,7 @@ type Node struct {
 // Open makes a node that dials and greets as a client with these settings would. It does nothing before Run.
 func Open(o Options, settings *redis.Options) *Node {
 	o.Scripts = append(slices.Clip(o.Scripts), wire.WakingProbe, wire.WriteProbe)
-	o.Dates = cmp.Or(o.Dates, new(slotdate.Book))
+	o.Dates, o.Memory = cmp.Or(o.Dates, new(slotdate.Book)), cmp.Or(o.Memory, new(eviction.Book))
 	n := &Node{Options: o, settings: settings, wake: make(chan struct{}, 1), exited: make(chan struct{})}
 	n.oldest.Store(int64(never))
 	n.errSlow = wire.NoAnswerWithin(o.Timeout)
@@ -170,7 +172,7 @@ func (n *Node) isLoadedLater(s wire.Script) bool {
 
 func (n *Node) newClient(client pipeline.Client) *opaque.Client {
 	return opaque.New(opaque.Config{HasRoom: n.rouse, Renames: n.noteRenaming, Config: cluster.Config{
-		Greeter: n.greeter(), Renew: n.Renew, Timeout: n.Timeout, Clock: n.Clock, Dates: n.Dates, Life: n.life,
+		Greeter: n.greeter(), Renew: n.Renew, Timeout: n.Timeout, Clock: n.Clock, Dates: n.Dates, Memory: n.Memory, Life: n.life,
 		CheckPeriod: watchedProbe, RefusedPeriod: idlePeriod, MaxPatience: WatchedPeriod, MaxBusy: maxDials / 2,
 		KnownRun: n.LatestRunID, UrgentTimeout: n.UrgentTimeout,
 	}}, client)

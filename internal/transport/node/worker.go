@@ -221,6 +221,7 @@ func (w *worker) begin(c *conn) state {
 	if !w.IsCluster() && c.runID() != "" { // this server may get locks that a Cluster at the same address never had
 		w.Dates.Abandon()
 	}
+	c.noteMemory(c.greeting.Info)
 	c.askedRole = c.asked.Clock
 	w.measured(c.greeting.RoundTrip)
 	w.goUp()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/transport/eviction"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/transport/slotdate"
@@ -23,6 +24,7 @@ type Config struct {
 	Timeout time.Duration // the node timeout
 	Clock   func() clock.Instant
 	Dates   *slotdate.Book  // since when each slot has lost no key; updated only in cluster mode with the restart guard on
+	Memory  *eviction.Book  // how full the primaries are; updated only with the restart guard on
 	Life    context.Context // when this ctx ends, the Cluster stops reloading the client's map of slots
 
 	// UrgentTimeout, unless it is 0, replaces Timeout in the waits that delay a holder's news of a restart or a failover.

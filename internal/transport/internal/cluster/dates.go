@@ -64,11 +64,7 @@ func (c *Cluster) noteDates(ctx context.Context, t *topology) bool {
 	}
 	up, seen := t.up(), slotdate.Topology{Degraded: t.isDegraded()}
 	for _, p := range up {
-		dated := slotdate.Primary{Server: slotdate.ReadServer(p.info), Name: p.name}
-		for _, s := range p.slots {
-			dated.Slots = append(dated.Slots, slotdate.Range{First: s.Start, Last: s.End})
-		}
-		seen.Primaries = append(seen.Primaries, dated)
+		seen.Primaries = append(seen.Primaries, slotdate.Primary{Server: slotdate.ReadServer(p.info), Name: p.name, Slots: p.ranges()})
 	}
 	c.cfg.Dates.Saw(seen, c.cfg.Clock())
 

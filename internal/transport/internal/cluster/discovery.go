@@ -85,6 +85,9 @@ func (c *Cluster) publish(t, former *topology) bool {
 		return false
 	}
 	c.topology.Store(t)
+	if !c.cfg.Trusted {
+		c.cfg.Memory.Saw(c.cfg.Clock(), t.servers()...)
+	}
 	return true
 }
 

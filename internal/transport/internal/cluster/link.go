@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/transport/eviction"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -366,16 +367,25 @@ func (l *Link) awaitChange(changed func(error)) {
 	}
 }
 
-// refreshDates repeats the discovery of a healthy cluster, to keep the dates of its slots current. It reports a change if the
-// primaries differ, because the restarts of a primary that has joined would otherwise go unnoticed.
+// refreshDates repeats the discovery of a healthy cluster, to keep the dates of its slots and Config.Memory current. It reports a
+// change if the primaries differ, because the restarts of a primary that has joined would otherwise go unnoticed.
 func (l *Link) refreshDates(changed func(error)) {
 	c, was := l.cluster, l.topology
-	for c.cfg.Dates.HasDates() && clock.Sleep(l.life, refreshPeriod) {
+	for c.cfg.Dates.HasDates() || c.cfg.Memory.MayEvict() {
+		period := refreshPeriod
+		if c.cfg.Memory.MayEvict() {
+			period = eviction.Period
+		}
+		if !clock.Sleep(l.life, period) {
+			return
+		}
 		switch found, err := c.discoverTopology(l.life); {
 		case err != nil || found.isDegraded(): // a primary may only be slow, so leave it to Send, whose check waits longer
 		case found.isLike(was):
 			c.doubted.Store(nil) // if a slot has moved, the next unknown voter ends this Link, and the next Link knows the move
-			c.noteDates(l.life, found)
+			if c.cfg.Dates.HasDates() {
+				c.noteDates(l.life, found)
+			}
 		default:
 			changed(errClusterChanged)
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
 	"github.com/redlock-go/redlock/internal/test/hook"
+	"github.com/redlock-go/redlock/internal/transport/eviction"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/transport/slotdate"
@@ -48,7 +49,7 @@ func withShards(t *testing.T, test func(t *testing.T, c *Cluster, shards []*fake
 		})
 		test(t, New(Config{
 			Greeter: handshake.Greeter{Pulse: pulse.New(clock.Now), Release: script},
-			Timeout: time.Second, Clock: clock.Now, Dates: new(slotdate.Book), Life: t.Context(),
+			Timeout: time.Second, Clock: clock.Now, Dates: new(slotdate.Book), Memory: new(eviction.Book), Life: t.Context(),
 			CheckPeriod: time.Second, MaxBusy: 10, MaxPatience: 50 * time.Millisecond, KnownRun: func() string { return "" },
 		}, sender), shards)
 	})

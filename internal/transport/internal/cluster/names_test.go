@@ -18,6 +18,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
 	"github.com/redlock-go/redlock/internal/test/hook"
+	"github.com/redlock-go/redlock/internal/transport/eviction"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/transport/slotdate"
@@ -64,7 +65,7 @@ func withHandOver(t *testing.T, test func(t *testing.T, h *handOver)) {
 		sender := &pipeline.Sender{Client: h.client, Timeout: time.Second, Pulse: pulse.New(clock.Now), Returned: func(int) {}}
 		h.Cluster = New(Config{
 			Greeter: handshake.Greeter{Pulse: sender.Pulse, Release: wire.ScriptOf("return 0")},
-			Timeout: time.Second, Clock: clock.Now, Dates: new(slotdate.Book), Life: t.Context(),
+			Timeout: time.Second, Clock: clock.Now, Dates: new(slotdate.Book), Memory: new(eviction.Book), Life: t.Context(),
 			CheckPeriod: time.Second, MaxBusy: 10, MaxPatience: 500 * time.Millisecond, KnownRun: func() string { return "" },
 		}, sender)
 		h.client.OnNewNode(func(server *redis.Client) { server.AddHook(routedMap{h}) })

@@ -10,6 +10,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/transport/eviction"
+	"github.com/redlock-go/redlock/internal/transport/slotdate"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -37,6 +39,13 @@ type primary struct {
 
 func (p *primary) serves(slot int) bool {
 	return slices.ContainsFunc(p.slots, func(s redis.ClusterSlot) bool { return s.Start <= slot && slot <= s.End })
+}
+
+func (p *primary) ranges() (ranges []slotdate.Range) {
+	for _, s := range p.slots {
+		ranges = append(ranges, slotdate.Range{First: s.Start, Last: s.End})
+	}
+	return ranges
 }
 
 // describe stores a reply to INFO in p, along with the run that the reply names. It returns an error instead if the
@@ -147,6 +156,13 @@ func (t *topology) indexOfRun(runID string) int {
 
 func (t *topology) up() []primary {
 	return slices.DeleteFunc(slices.Clone(t.primaries), func(p primary) bool { return p.err != nil })
+}
+
+func (t *topology) servers() (servers []eviction.Server) {
+	for _, p := range t.up() {
+		servers = append(servers, eviction.Server{Info: p.info, Slots: p.ranges()})
+	}
+	return servers
 }
 
 func (t *topology) isDegraded() bool {

@@ -27,6 +27,7 @@ type Greeter struct {
 // Greeting is what a greeting has found out.
 type Greeting struct {
 	Identity  wire.Identity
+	Info      string       // the default sections of INFO, or ""
 	Asked     pulse.Moment // when the server was asked for its Identity
 	RoundTrip time.Duration
 	Scripting wire.Scripting
@@ -40,6 +41,10 @@ type SendFunc func(commands ...[]any) ([]wire.Value, error)
 // has to log in first, it may reset result.Asked afterwards, so that the round trip excludes the login.
 func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 	commands := [][]any{wire.InfoServer, wire.InfoPersistence, wire.InfoReplication}
+	if !g.Trusted {
+		commands = append(commands, wire.InfoDefault)
+	}
+	questions := len(commands)
 	for _, s := range g.Scripts {
 		commands = append(commands, s.Load())
 	}
@@ -54,6 +59,9 @@ func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 	}
 	result.RoundTrip = g.Pulse.Moment().Latency(result.Asked)
 	result.Identity = wire.Identity{Server: replies[0], Persistence: replies[1], Replication: replies[2]}
+	if !g.Trusted && replies[3].Err() == nil {
+		result.Info = replies[3].Text
+	}
 	// Without the restart guard, the run_id is not needed, so a failed INFO fails the greeting only if it is known to be temporary.
 	if doubt := result.Identity.Doubt(); doubt != nil && (!g.Trusted || wire.IsPassing(doubt)) {
 		return &wire.Unreached{Err: doubt}
@@ -62,7 +70,7 @@ func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 		return g.sentinelError(send)
 	}
 	var load error
-	for _, reply := range replies[3:len(commands)] {
+	for _, reply := range replies[questions:len(commands)] {
 		load = cmp.Or(load, reply.Err())
 	}
 	result.Scripting, err = wire.ScriptingOf(load, replies[len(commands)].Err(), g.TryEval(send, trial))

@@ -1,0 +1,28 @@
+package guard
+
+import "github.com/redlock-go/redlock/internal/transport/eviction"
+
+// Barred returns why a node has no vote on an acquire until its operator acts, or nil. Held locks are not affected.
+func (g *Guard) Barred(node int, r Request) error {
+	if g.Off {
+		return nil
+	}
+	if why := g.Denial(node); why != nil {
+		return why
+	}
+	return g.memory[node].Danger(g.Prefix, r.Key, max(r.TTL, r.MinHold, g.MaxTTL))
+}
+
+// SetDenial records that the node's user lacks a right without which its restarts would go unnoticed. A nil why ends that.
+func (g *Guard) SetDenial(node int, why error) { g.denials[node].Store(&why) }
+
+// Denial returns the latest reason that SetDenial has got.
+func (g *Guard) Denial(node int) error {
+	if why := g.denials[node].Load(); why != nil {
+		return *why
+	}
+	return nil
+}
+
+// Memory returns the book in which a node's transport notes how full its servers are.
+func (g *Guard) Memory(node int) *eviction.Book { return &g.memory[node] }
