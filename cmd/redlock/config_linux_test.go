@@ -38,7 +38,7 @@ func obeyFileModes(t *testing.T) {
 	})
 }
 
-func TestAnUnreadableConfigFileIsRefusedWithTheCause(t *testing.T) {
+func TestAnUnreadableConfigFileIsNamedWithTheCause(t *testing.T) {
 	for cause, create := range map[string]func(path string) error{
 		"permission denied":              func(path string) error { return os.WriteFile(path, nil, 0) },
 		"it is a link to a missing file": func(path string) error { return os.Symlink("missing", path) },
@@ -51,9 +51,8 @@ func TestAnUnreadableConfigFileIsRefusedWithTheCause(t *testing.T) {
 			obeyFileModes(t)
 
 			got := i.run(t, "status", "job", "--node-timeout", "3s")
-			assert.Equal(t, cli.ExitUsage, got.status)
-			assert.Contains(t, got.err, "cannot read config file "+path+": "+cause)
-			assert.Contains(t, i.run(t, "status", "job", "--node-timeout", "3s", "--config", os.DevNull).out, "job")
+			assert.Contains(t, got.err, "warning: cannot read config file "+path+": "+cause)
+			assert.Contains(t, got.out, "job")
 
 			delete(i.env, "REDLOCK_NODES")
 			got = i.run(t, "status", "job")

@@ -15,7 +15,7 @@ import (
 )
 
 // readFile reads the named config file, else the first one in the other places. Only a named file
-// has to be there. [refuseSkipped] judges the places that cannot be read.
+// has to be there and readable: a service may have the home of another user.
 func (from Sources) readFile() (s Settings, skipped []skippedFile, err error) {
 	if from.File != "" {
 		text, err := readNamed(from.File)
@@ -75,16 +75,14 @@ func isListed(path string) bool {
 	return err == nil
 }
 
-// refuseSkipped returns an error for a skipped file that is known to exist, since it may turn TLS on, or set a prefix and so
-// select other locks. A closed directory, like the home of another user, need not have a file at all.
-func refuseSkipped(skipped []skippedFile) error {
+// warnOfSkipped names the skipped files that are known to exist, since one may set a prefix, and so select other
+// locks. A closed directory, like the home of another user, need not have a file at all.
+func (from Sources) warnOfSkipped(skipped []skippedFile) {
 	for _, f := range skipped {
 		if isListed(f.path) {
-			return fmt.Errorf("%s; it may set a prefix or TLS, so make it readable, "+
-				"or name another file with --config or REDLOCK_CONFIG (%s for none)", f, os.DevNull)
+			from.Warn(f.String() + "; its settings are not used: make it readable, or name another file with --config")
 		}
 	}
-	return nil
 }
 
 // UsualPlaces returns the paths of the user's config file and of the machine's.

@@ -117,9 +117,7 @@ func (from Sources) load() (Settings, error) {
 	if len(s.Nodes) == 0 {
 		return s, errors.New(from.noNodes(s.file, skipped))
 	}
-	if err := refuseSkipped(skipped); err != nil {
-		return s, err
-	}
+	from.warnOfSkipped(skipped)
 	if err := from.refuseMissingTLS(s); err != nil {
 		return s, fmt.Errorf("%s: %w", s.Where("nodes"), err)
 	}
@@ -147,7 +145,7 @@ func (from Sources) noNodes(file string, skipped []skippedFile) string {
 	case file != "":
 		return text + "add nodes: [host:port, host:port, host:port] to " + file + ", or set REDLOCK_NODES"
 	case len(skipped) > 0:
-		return text + "make it readable for this user, or name another file with --config"
+		return text + "make it readable for this user, or set REDLOCK_NODES"
 	}
 	if len(from.Places) > 0 {
 		text += "there is no " + strings.Join(from.Places, " or ") + "; "
