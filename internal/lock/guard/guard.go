@@ -153,14 +153,6 @@ func (g *Guard) AwaitsNews(node int) bool {
 	return false
 }
 
-// Runs returns how many runs of all nodes have been seen.
-func (g *Guard) Runs() (runs int32) {
-	for _, n := range *g.nodes.Load() {
-		runs += n.Runs
-	}
-	return runs
-}
-
 // StartedSince reports whether the node may have started, and lost its keys, after then.
 func (g *Guard) StartedSince(node int, then clock.Instant) bool {
 	n := g.Identity(node)

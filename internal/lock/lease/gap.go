@@ -44,7 +44,7 @@ func (l *Lease) hasGapOn(i int) bool { return l.isGap(i, l.restorationOn(i)) }
 
 // isGap reports whether node i may have given the key to another client, if this is how its token came back.
 func (l *Lease) isGap(i int, token restoration) bool {
-	if l.doubted != 0 && l.doubted != l.nodes.Guard.Runs() { // a further restart has wiped out what could have cleared the lease
+	if l.doubted != 0 && l.doubted != l.runsOfDoubted() { // a further restart has wiped out what could have cleared the lease
 		return true
 	}
 	switch token {
@@ -116,9 +116,11 @@ func (l *Lease) noteGap(i int, outcome wire.Outcome, needed clock.Instant) {
 // that was paused meets its near nodes first, and must not lose its lock before a distant one has told that it never restarted.
 func (l *Lease) checkKnownGaps() {
 	g, known, unclear := l.nodes.Guard, 0, 0
-	runs := g.Runs()
 	for i := range l.on {
 		token := l.restorationOn(i)
+		if l.doubted == 0 {
+			l.on[i].doubted = token != inTime
+		}
 		switch {
 		case !l.isGap(i, token):
 		case token == late && !g.Brief && !g.Identity(i).Replaced && g.AwaitsNews(i):
@@ -133,7 +135,7 @@ func (l *Lease) checkKnownGaps() {
 	case known+unclear < l.nodes.Quorum:
 		l.doubted = 0
 	case l.doubted == 0:
-		l.doubted = runs
+		l.doubted = l.runsOfDoubted()
 	}
 }
 
@@ -170,4 +172,13 @@ func (l *Lease) HadGap() bool {
 	defer l.mu.Unlock()
 	l.checkGaps()
 	return l.hadGap
+}
+
+func (l *Lease) runsOfDoubted() (runs int32) {
+	for i, p := range l.on {
+		if p.doubted {
+			runs += l.nodes.Guard.Identity(i).Runs
+		}
+	}
+	return runs
 }

@@ -148,6 +148,14 @@ func TestALockIsLostOnlyIfARivalMayHaveHadAQuorumOfItsRestartedNodes(t *testing.
 			s.nodes.Guard.Heard(2, *s.now)
 			s.renewOn(0, 1)
 		}, nil},
+		{"the distant node tells that it has kept running, and then restarts", func(s restartStory) {
+			s.restartedTogether(0, 1)
+			s.nodes.Guard.Heard(2, *s.now)
+			s.pass(5 * time.Second)
+			s.meet(2, 0)
+			s.restore(2, foundFree)
+			s.renewOn(0, 1, 2)
+		}, nil},
 		{"the distant node tells that it has restarted too", func(s restartStory) {
 			s.restartedTogether(0, 1)
 			s.meet(2, 5*time.Second)

@@ -57,7 +57,7 @@ type Lease struct {
 	stage   stage // guarded by mu, like all fields below
 	defers  bool  // the lease is adopted, and its release may still be repeated; see oweDeferred
 	hadGap  bool  // a quorum has had gaps (gap.go)
-	doubted int32 // Guard.Runs when a verdict on gaps was put off, or 0
+	doubted int32 // runsOfDoubted when a verdict on gaps was put off, or 0
 	mu      sync.Mutex
 	until   clock.Instant
 	longest time.Duration // the longest TTL that the keys may have been given; see also UnknownTTL

@@ -11,19 +11,20 @@ import (
 // presence is what is known of one token on one node. Its methods are pure. The zero value is a node
 // that was never sent the token.
 type presence struct {
-	token  certainty   // whether the node has the token, according to its latest answer
-	late   bool        // a command was cut off, and may still arrive
-	stores bool        // such a command stores the token even on a free key
-	kept   bool        // the node has confirmed the hold
-	owes   bool        // a release was entered in the node's ledger, and may overtake the release round
-	failed bool        // at some time, the node has failed to store the token, has lost it, or has restarted
-	lacked bool        // a release round has counted the node as a refusal, which no later round may undo
-	agreed bool        // a release round has counted the node as a grant
-	defers bool        // an owed release is held back; see [Lease.oweDeferred]
-	found  restoration // what a command has found on the node after a restart; never overdue
-	open   int32       // how many commands were sent and are not answered yet, not counting releases
-	run    int32       // the latest run of the node in which it had the token
-	missed int32       // the latest run of the node on which a restore has failed
+	token   certainty   // whether the node has the token, according to its latest answer
+	late    bool        // a command was cut off, and may still arrive
+	stores  bool        // such a command stores the token even on a free key
+	kept    bool        // the node has confirmed the hold
+	owes    bool        // a release was entered in the node's ledger, and may overtake the release round
+	failed  bool        // at some time, the node has failed to store the token, has lost it, or has restarted
+	lacked  bool        // a release round has counted the node as a refusal, which no later round may undo
+	agreed  bool        // a release round has counted the node as a grant
+	defers  bool        // an owed release is held back; see [Lease.oweDeferred]
+	doubted bool        // its gap is among those on which a verdict is put off; see [Lease.checkKnownGaps]
+	found   restoration // what a command has found on the node after a restart; never overdue
+	open    int32       // how many commands were sent and are not answered yet, not counting releases
+	run     int32       // the latest run of the node in which it had the token
+	missed  int32       // the latest run of the node on which a restore has failed
 
 	set time.Duration // the time from the start of the lease until the key's present TTL was sent
 	ttl time.Duration // the key's present TTL; 0 if it is not known
