@@ -6,7 +6,6 @@ import (
 
 	"github.com/redlock-go/redlock/check"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
-	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/transport/node"
@@ -88,7 +87,7 @@ func (t checkTarget) Suspicions() check.Suspicions {
 	if why := t.node.Unguarded(); why != nil {
 		s.Unguarded = why.Error()
 	}
-	if why := t.set.Guard.Barred(t.node.Index, guard.Request{TTL: checkedTTL}); why != nil {
+	if why := t.set.Guard.BarredInPart(t.node.Index, checkedTTL); why != nil {
 		s.Barred, s.Denied = why.Error(), t.set.Guard.Denial(t.node.Index) != nil
 	}
 	if id.Runs > 1 {

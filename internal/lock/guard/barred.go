@@ -1,8 +1,13 @@
 package guard
 
-import "github.com/redlock-go/redlock/internal/transport/eviction"
+import (
+	"cmp"
+	"time"
 
-// Barred returns why a node has no vote on an acquire until its operator acts, or nil. Held locks are not affected.
+	"github.com/redlock-go/redlock/internal/transport/eviction"
+)
+
+// Barred returns why a node has no vote on an acquire until its operator acts, or nil. Renewals and releases go on.
 func (g *Guard) Barred(node int, r Request) error {
 	if g.Off {
 		return nil
@@ -11,6 +16,11 @@ func (g *Guard) Barred(node int, r Request) error {
 		return why
 	}
 	return g.memory[node].Danger(g.Prefix, r.Key, max(r.TTL, r.MinHold, g.MaxTTL))
+}
+
+// BarredInPart is Barred for the keys of any one primary of a Cluster.
+func (g *Guard) BarredInPart(node int, ttl time.Duration) error {
+	return cmp.Or(g.Denial(node), g.memory[node].AnyDanger(max(ttl, g.MaxTTL)))
 }
 
 // SetDenial records that the node's user lacks a right without which its restarts would go unnoticed. A nil why ends that.

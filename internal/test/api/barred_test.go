@@ -124,7 +124,9 @@ func TestAFullShardRefusesOnlyItsOwnKeysUntilItHasRoom(t *testing.T) {
 		full, l := mayEvict(w.Nodes[1], "volatile-ttl", 950), openSharded(w)
 		w.Hold(l, wire.KeyIn(0), time.Minute)
 		_, err := l.TryAcquire(t.Context(), wire.KeyIn(wire.Slots-1), time.Minute)
-		require.ErrorContains(t, err, "nearly full")
+		why := "its primary " + w.Nodes[1].Addr + " has no vote while it is nearly full"
+		require.ErrorContains(t, err, why)
+		require.Contains(t, findingsByCode(t, l)["vote-withheld"], why)
 		require.NoError(t, l.Ping(t.Context()))
 
 		full.used.Store(100)

@@ -6,6 +6,7 @@
 package eviction
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -32,6 +33,7 @@ const (
 // Server is one server behind a node.
 type Server struct {
 	Info  string           // its default sections of INFO
+	Addr  string           // of a Cluster's primary; otherwise ""
 	Slots []slotdate.Range // nil if it has all keys
 }
 
@@ -42,6 +44,7 @@ type Book struct {
 
 // reading is what INFO has told of one server.
 type reading struct {
+	addr   string
 	slots  []slotdate.Range
 	run    string
 	policy string
@@ -98,12 +101,22 @@ func (b *Book) Danger(prefix, key string, life time.Duration) (why error) {
 	return why
 }
 
+// AnyDanger is Danger for a key on the first server that has one.
+func (b *Book) AnyDanger(life time.Duration) (why error) {
+	if servers := b.servers.Load(); servers != nil {
+		for _, r := range *servers {
+			why = cmp.Or(why, r.danger(life))
+		}
+	}
+	return why
+}
+
 func read(s Server, now clock.Instant) reading {
 	number := func(name string) int64 {
 		n, _ := strconv.ParseInt(wire.InfoField(s.Info, name), 10, 64) // what a server does not tell shows no danger
 		return n
 	}
-	r := reading{slots: s.Slots, run: strings.Clone(wire.RunOf(s.Info)), evicted: number("evicted_keys"), countedAt: now}
+	r := reading{addr: s.Addr, slots: s.Slots, run: strings.Clone(wire.RunOf(s.Info)), evicted: number("evicted_keys"), countedAt: now}
 	r.policy = strings.Clone(wire.InfoField(s.Info, "maxmemory_policy"))
 	used, limit := number("used_memory")-number("mem_not_counted_for_evict"), number("maxmemory")
 	r.isFull = limit > 0 && float64(used) >= float64(limit)*fullPercent/100
@@ -144,10 +157,17 @@ func (r reading) serves(slot int) bool {
 }
 
 func (r reading) danger(life time.Duration) error {
-	sparesLocks := strings.HasSuffix(r.policy, "-lru") && r.keys >= manyKeys && float64(r.keys) >= r.rate*manyLives*life.Seconds()
-	if !r.mayEvict() || !r.isFull && !r.isEvicting || sparesLocks {
+	isCache := strings.HasSuffix(r.policy, "-lru") && r.keys >= manyKeys
+	if !r.mayEvict() || !r.isFull && !r.isEvicting || isCache && float64(r.keys) >= r.rate*manyLives*life.Seconds() {
 		return nil
 	}
-	return fmt.Errorf("it has no vote while it is nearly full, because maxmemory-policy %.20q can evict held locks: "+
-		"raise maxmemory, or give locks a server with noeviction", r.policy)
+	who, what := "it", "held locks: "
+	if r.addr != "" {
+		who = "its primary " + r.addr
+	}
+	if isCache {
+		what = fmt.Sprintf("a lock within %v: shorten the TTL or hold, ", life)
+	}
+	return fmt.Errorf("%s has no vote while it is nearly full, because maxmemory-policy %.20q can evict %s"+
+		"raise maxmemory, or give locks a server with noeviction", who, r.policy, what)
 }

@@ -71,3 +71,10 @@ func TestLaterReadingsJudgeByTheLatestEvictions(t *testing.T) {
 		}
 	}
 }
+
+func TestACacheThatIsTooBusyForALongLockSaysSo(t *testing.T) {
+	var b Book
+	b.Saw(clock.Now(), state{policy: "allkeys-lru", used: 1000, keys: 500, evicted: 1000}.server())
+	require.NoError(t, b.Danger("", "orders", time.Minute))
+	require.ErrorContains(t, b.Danger("", "orders", time.Hour), "a lock within 1h0m0s: shorten the TTL or hold")
+}

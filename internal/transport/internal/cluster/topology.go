@@ -160,7 +160,7 @@ func (t *topology) up() []primary {
 
 func (t *topology) servers() (servers []eviction.Server) {
 	for _, p := range t.up() {
-		servers = append(servers, eviction.Server{Info: p.info, Slots: p.ranges()})
+		servers = append(servers, eviction.Server{Info: p.info, Addr: p.addr(), Slots: p.ranges()})
 	}
 	return servers
 }
