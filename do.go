@@ -207,9 +207,9 @@ func (k *Lock) serveTerm(
 		defer endTerm(nil)
 		if maxHold > 0 {
 			ttl = ttl.Truncate(time.Millisecond)
-			allowance := k.locker.cfg.drift.Allowance(ttl)
-			notice := (ttl - allowance) / 3
-			end := k.lease.Start().Add(maxHold - allowance - notice)
+			margin := k.locker.cfg.drift.Margin(ttl)
+			notice := (ttl - margin) / 3
+			end := k.lease.Start().Add(maxHold - margin - notice)
 			timer := time.AfterFunc(end.Left(k.locker.nodes.Now()), func() { endTerm(errTermOver) })
 			defer timer.Stop()
 		}

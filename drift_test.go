@@ -45,6 +45,7 @@ func anyDrift(t *rapid.T) drift {
 		factor:   rapid.OneOf(rapid.Just(0.01), rapid.Float64Range(0.01, 1)).Filter(func(f float64) bool { return f < 1 }).Draw(t, "factor"),
 		constant: time.Duration(rapid.Int64Range(int64(2*time.Millisecond), int64(time.Hour)).Draw(t, "constant")),
 		step:     time.Duration(rapid.Int64Range(0, int64(time.Second)).Draw(t, "step")),
+		slew:     rapid.SampledFrom([]float64{0, slewFactor}).Draw(t, "slew"),
 	}
 }
 
@@ -56,9 +57,9 @@ func TestAnEndIsOverExactlyWhenNothingIsLeft(t *testing.T) {
 	})
 }
 
-// exactDrift is factor × ttl + constant + step in rational numbers.
+// exactDrift is max(factor, slew) × ttl + constant + step in rational numbers.
 func exactDrift(d drift, ttl time.Duration) *big.Rat {
-	product := new(big.Rat).SetFloat64(d.factor)
+	product := new(big.Rat).SetFloat64(max(d.factor, d.slew))
 	product.Mul(product, new(big.Rat).SetInt64(int64(ttl)))
 	return product.Add(product, new(big.Rat).SetInt64(int64(d.constant+d.step)))
 }
@@ -92,9 +93,23 @@ func TestValidityOfTheDefaultsIsThatOfTheDescription(t *testing.T) {
 	d.step = 0
 	start := after(0)
 	now := after(30 * time.Millisecond)
-	require.Equal(t, 10*time.Second-30*time.Millisecond-102*time.Millisecond, d.Until(start, 10*time.Second).Left(now))
+	require.Equal(t, 10*time.Second-30*time.Millisecond-902*time.Millisecond, d.Until(start, 10*time.Second).Left(now))
 	require.Equal(t, 102*time.Millisecond, d.Allowance(10*time.Second))
 	require.Equal(t, 2100*time.Microsecond, d.Allowance(10*time.Millisecond))
+}
+
+func TestWithDriftNeverTakesLessThanNinePercentOffAValidity(t *testing.T) {
+	for factor, want := range map[float64]time.Duration{0.01: 910 * time.Millisecond, 0.05: 910 * time.Millisecond, 0.25: 2510 * time.Millisecond} {
+		c, err := newConfig([]Option{WithDrift(factor, 10*time.Millisecond)})
+		require.NoError(t, err)
+		require.Equal(t, want+clock.Step, c.drift.Margin(10*time.Second), "factor %v", factor)
+	}
+}
+
+// A node on Windows may expire a key one step of its clock early, and that clock may also be 1 % fast.
+func TestTheMarginCoversTheStepOfANodesClockFromATTLOf200ms(t *testing.T) {
+	const ttl = 200 * time.Millisecond
+	require.Greater(t, defaultConfig().drift.Margin(ttl), ttl/100+time.Second/64)
 }
 
 func FuzzLease(f *testing.F) {
@@ -161,16 +176,17 @@ func TestTheStepOfTheClockIsTakenOffEachValidity(t *testing.T) {
 	defer func() { clock.Step = 0 }()
 	c, err := newConfig([]Option{WithDrift(0.02, time.Second)})
 	require.NoError(t, err)
-	require.Equal(t, time.Second+20*time.Millisecond+15625*time.Microsecond, c.drift.Allowance(time.Second))
+	require.Equal(t, time.Second+90*time.Millisecond+15625*time.Microsecond, c.drift.Margin(time.Second))
 }
 
 func TestTheTTLForAValidityGivesItAndHardlyMore(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		d := drift{factor: 0.01, constant: 2 * time.Millisecond, step: time.Duration(rapid.Int64Range(0, int64(time.Second)).Draw(t, "step"))}
+		d.slew = rapid.SampledFrom([]float64{0, slewFactor}).Draw(t, "slew")
 		validity := anyTTL(t)
 		ttl := d.TTLFor(validity)
 		require.Zero(t, ttl%time.Millisecond)
-		given := ttl - d.Allowance(ttl)
+		given := ttl - d.Margin(ttl)
 		require.GreaterOrEqual(t, given, validity-time.Microsecond)
 		require.Less(t, given, validity+2*time.Millisecond)
 	})
@@ -224,7 +240,7 @@ func TestATTLIsStillAboveTheNodeTimeoutOnceRoundedDown(t *testing.T) {
 func TestTheDefaultsAreThoseOfTheDocumentation(t *testing.T) {
 	c, err := newConfig(nil)
 	require.NoError(t, err)
-	require.Equal(t, drift{0.01, 2 * time.Millisecond, clock.Step}, c.drift)
+	require.Equal(t, drift{0.01, 2 * time.Millisecond, clock.Step, 0.09}, c.drift)
 	require.Equal(t, 300*time.Millisecond, c.nodeTimeout)
 	require.False(t, c.nodeTimeoutSet)
 	require.Equal(t, 50*time.Millisecond, c.backoffBase)

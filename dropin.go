@@ -18,7 +18,10 @@ import (
 
 func init() {
 	dropin.ThroughClients = func(timeout time.Duration) any {
-		return Option(func(c *config) { c.isAdapter, c.nodeTimeout = true, timeout })
+		return Option(func(c *config) {
+			c.isAdapter, c.nodeTimeout = true, timeout
+			c.drift.slew = 0 // programs rely on redsync's validity, which is 99 % of the expiry
+		})
 	}
 	dropin.Limit = func(d time.Duration) any { return AcquireOption(func(c *acquireConfig) { c.limit = d }) }
 	dropin.Spent = func(d time.Duration) any { return AcquireOption(func(c *acquireConfig) { c.spent = d }) }

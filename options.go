@@ -57,7 +57,7 @@ const defaultFenceLife = 7 * 24 * time.Hour // see WithFenceLife
 
 func defaultConfig() config {
 	return config{
-		drift:       drift{factor: 0.01, constant: 2 * time.Millisecond, step: clock.Step},
+		drift:       drift{factor: 0.01, constant: 2 * time.Millisecond, step: clock.Step, slew: slewFactor},
 		nodeTimeout: address.DefaultNodeTimeout,
 		backoffBase: 50 * time.Millisecond,
 		backoffMax:  500 * time.Millisecond,
@@ -88,9 +88,12 @@ func defaultOwner() string {
 	return wire.CleanOwner(fmt.Sprintf("%s:%d", host, os.Getpid())) // a host name may contain anything
 }
 
-// WithDrift sets the allowance for clocks that run at different rates: factor × ttl + constant. It is taken off every
-// validity. The default is 0.01 and 2 ms. Both can only be increased, and factor must be below 1. On Windows
-// another 1/64 s is taken off, because the clock moves in steps.
+// WithDrift sets the allowance for clocks that run at different rates: factor × ttl + constant. The default is 0.01
+// and 2 ms. Both can only be increased, and factor must be below 1. The restart guard adds the allowance to its pause,
+// and a node's clock is reported if it runs ahead by more.
+//
+// The allowance is also taken off every validity, but there with a factor of at least 0.09, because chrony corrects a
+// clock by up to 8.3 %. On Windows another 1/64 s is taken off, because the clock moves in steps.
 func WithDrift(factor float64, constant time.Duration) Option {
 	return func(c *config) { c.drift.factor, c.drift.constant = factor, constant }
 }
@@ -323,8 +326,8 @@ func (c *config) checkTTL(ttl time.Duration) (time.Duration, error) {
 	if c.nodeTimeoutSet && c.nodeTimeout >= ttl {
 		return 0, fmt.Errorf("redlock: ttl %v must be above the node timeout of %v", ttl, c.nodeTimeout)
 	}
-	if allowance := c.drift.Allowance(ttl); allowance >= ttl {
-		return 0, fmt.Errorf("redlock: ttl %v must be above the drift allowance of %v", ttl, allowance)
+	if margin := c.drift.Margin(ttl); margin >= ttl {
+		return 0, fmt.Errorf("redlock: ttl %v must be above the drift allowance of %v", ttl, margin)
 	}
 	return ttl, nil
 }

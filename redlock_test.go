@@ -50,7 +50,7 @@ func TestAcquireNeedsAMajority(t *testing.T) {
 }
 
 func TestValidityIsTTLMinusElapsedTimeMinusDrift(t *testing.T) {
-	const drift = ttl/100 + 2*time.Millisecond
+	const drift = ttl*9/100 + 2*time.Millisecond
 	locker, nodes := openOnFiveNodes(t)
 	firstArrival := sync.OnceValue(time.Now)
 	beforeSet(nodes, func([]string) {
@@ -67,7 +67,7 @@ func TestValidityIsTTLMinusElapsedTimeMinusDrift(t *testing.T) {
 
 func TestGrantThatArrivesAfterItsValidityIsRolledBack(t *testing.T) {
 	const validity = 20 * time.Millisecond // what the allowance for drift leaves of the TTL
-	locker, nodes := openOnFiveNodes(t, redlock.WithDrift(0.01, ttl-ttl/100-validity))
+	locker, nodes := openOnFiveNodes(t, redlock.WithDrift(0.01, ttl-ttl*9/100-validity))
 	beforeSet(nodes, func([]string) { time.Sleep(2 * validity) })
 
 	_, err := locker.TryAcquire(t.Context(), "key", ttl)

@@ -24,6 +24,7 @@ func init() {
 	seam.WithChance = func(source chance.Source) any {
 		return Option(func(c *config) { c.chance = source })
 	}
+	seam.WithoutSlew = Option(func(c *config) { c.drift.slew = 0 })
 	seam.LayersOf = func(locker any) seam.Layers {
 		l := locker.(*Locker)
 		return seam.Layers{Nodes: l.nodes, Leases: l.leases, Lines: l.lines, Dead: l.cfg.dead}

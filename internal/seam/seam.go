@@ -48,6 +48,9 @@ var (
 	// WithChance returns a redlock.Option that replaces the Locker's random numbers, and the turns of its workers.
 	WithChance func(source chance.Source) any
 
+	// WithoutSlew is a redlock.Option that takes only the drift allowance off a validity, as the redsync adapter does.
+	WithoutSlew any
+
 	// LayersOf returns the parts behind a *redlock.Locker.
 	LayersOf func(locker any) Layers
 

@@ -68,10 +68,10 @@ func TestARenewalThatWaitsForItsTurnSaysHowLateItIs(t *testing.T) {
 		synctest.Wait()
 		require.Len(t, renewed, 1)
 		require.NoError(t, renewed[0].Err)
-		require.GreaterOrEqual(t, renewed[0].Late, 3*time.Second)
-		require.LessOrEqual(t, renewed[0].Late, 4100*time.Millisecond)
+		require.GreaterOrEqual(t, renewed[0].Late, 3450*time.Millisecond)
+		require.LessOrEqual(t, renewed[0].Late, 4370*time.Millisecond)
 		require.Less(t, renewed[0].Elapsed, 5*time.Millisecond, "its round began when it was launched")
-		require.Equal(t, begin.Add(10*time.Second-102*time.Millisecond), k.Until())
+		require.Equal(t, begin.Add(10*time.Second-902*time.Millisecond), k.Until())
 		time.Sleep(5 * time.Second)
 		synctest.Wait()
 		require.Len(t, renewed, 2)
@@ -105,7 +105,7 @@ func TestALockThatEndsLeavesTheQueueOfRenewals(t *testing.T) {
 		"closed":   func(_ *testing.T, l *redlock.Locker, _ *redlock.Lock) { _ = l.Close() },
 		"lost while its renewal waits": func(t *testing.T, _ *redlock.Locker, k *redlock.Lock) {
 			<-k.Done()
-			require.Equal(t, 9898*time.Millisecond, time.Since(begin))
+			require.Equal(t, 9098*time.Millisecond, time.Since(begin))
 			require.ErrorIs(t, k.Err(), redlock.ErrLost)
 		},
 	} {

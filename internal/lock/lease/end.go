@@ -26,7 +26,7 @@ func (l *Lease) checkTime(now clock.Instant) {
 	}
 	why := "its validity ran out"
 	// A lease that reaches MaxHold ends a little early: by the drift, and by the rounding of its TTL to milliseconds.
-	slack := l.table.cfg.Drift.Allowance(min(l.longest, l.maxHold)) + time.Millisecond
+	slack := l.table.cfg.Drift.Margin(min(l.longest, l.maxHold)) + time.Millisecond
 	if l.maxHold > 0 && l.maxHoldEnd().Since(l.until) <= slack {
 		why = fmt.Sprintf("its MaxHold of %v is over", l.maxHold)
 	}

@@ -112,7 +112,7 @@ func TestAVerifiedKeyThatFallsShortCountsForItsTTLLessTheDrift(t *testing.T) {
 		enough := drift.TTLFor(valid) - drift.Constant()
 		require.Equal(t, valid, keptFor(enough))
 		short := enough - time.Millisecond
-		require.Equal(t, short-drift.Allowance(short), keptFor(short))
+		require.Equal(t, short-drift.Margin(short), keptFor(short))
 	})
 }
 

@@ -39,9 +39,10 @@ type Config struct {
 
 // Drift allows for clocks that run at different rates.
 type Drift interface {
-	Allowance(ttl time.Duration) time.Duration                  // how much is taken off ttl for drift
+	Allowance(ttl time.Duration) time.Duration                  // how far clocks normally drift apart during ttl
+	Margin(ttl time.Duration) time.Duration                     // how much is taken off ttl; also covers a clock that is being corrected
 	Constant() time.Duration                                    // the configured constant part of the allowance
-	Until(start clock.Instant, ttl time.Duration) clock.Instant // start + ttl − allowance
+	Until(start clock.Instant, ttl time.Duration) clock.Instant // start + ttl − margin
 	TTLFor(validity time.Duration) time.Duration                // the inverse of Until, rounded up
 }
 

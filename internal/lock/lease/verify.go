@@ -133,7 +133,7 @@ func (l *Lease) keptFor(readings []wire.Reading, start clock.Instant, valid, los
 		case r.Err != nil || l.mayBeRestored(i, start):
 			trusted[i] = valid - lost
 		case r.Token == l.Token():
-			trusted[i] = r.Left - drift.Allowance(r.Left)
+			trusted[i] = r.Left - drift.Margin(r.Left)
 		}
 	}
 	slices.Sort(trusted)

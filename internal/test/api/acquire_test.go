@@ -48,7 +48,7 @@ func TestValidityCountsFromBeforeTheFirstSend(t *testing.T) {
 		begin := time.Now()
 		k := w.Hold(l, "orders", 10*time.Second)
 		require.Greater(t, time.Since(begin), 100*time.Millisecond)
-		want := begin.Add(10*time.Second - 100*time.Millisecond - 2*time.Millisecond)
+		want := begin.Add(10*time.Second - 900*time.Millisecond - 2*time.Millisecond)
 		require.Equal(t, want, k.Until())
 		require.Equal(t, time.Until(want), k.Validity())
 	})

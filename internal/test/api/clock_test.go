@@ -49,9 +49,13 @@ func TestTimeLostOnAQuorumIsTakenOffAllLocks(t *testing.T) {
 			})
 			require.NoError(t, witness.Renew(t.Context(), time.Minute))
 			time.Sleep(10 * time.Millisecond)
-			require.WithinDuration(t, until.Add(-3*time.Second), plain.Until(), 50*time.Millisecond)
+			want := time.Now().Add(56 * time.Second * 91 / 100) // what the nodes report, less the margin
+			if silent {
+				want = until.Add(-3 * time.Second)
+			}
+			require.WithinDuration(t, want, plain.Until(), 50*time.Millisecond)
 			require.ErrorIs(t, short.Err(), redlock.ErrLost)
-			require.Greater(t, auto.Validity(), 59*time.Second, "renewed at once")
+			require.Greater(t, auto.Validity(), 54*time.Second, "renewed at once")
 			require.Zero(t, l.Stats().Nodes[0].LostTime)
 			w.Hold(l, "free", 10*time.Second)
 		})
@@ -149,7 +153,7 @@ func TestHolderLearnsOfItsLossAfterAPauseLongerThanItsLockerHasRun(t *testing.T)
 // A process that is stopped, or whose machine is suspended, between the send and the reply reads
 // the reply late. The lease began when it was sent.
 func TestAStoppedClockOfTheHolderCountsFromBeforeTheSend(t *testing.T) {
-	for _, stopped := range []time.Duration{9 * time.Second, 9898 * time.Millisecond, time.Minute} {
+	for _, stopped := range []time.Duration{9 * time.Second, 9098 * time.Millisecond, time.Minute} {
 		t.Run(fmt.Sprint(stopped), func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
 				machine := &world.Machine{}
@@ -157,16 +161,16 @@ func TestAStoppedClockOfTheHolderCountsFromBeforeTheSend(t *testing.T) {
 				w.Each(func(f *world.Node) { f.Delay(20 * time.Millisecond) })
 				time.AfterFunc(10*time.Millisecond, func() { machine.SetSlept(stopped) })
 				k, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
-				if stopped < 9800*time.Millisecond {
+				if stopped < 9098*time.Millisecond {
 					require.NoError(t, err)
-					require.LessOrEqual(t, k.Validity(), 10*time.Second-stopped-102*time.Millisecond)
+					require.LessOrEqual(t, k.Validity(), 10*time.Second-stopped-902*time.Millisecond)
 					machine.SetSlept(stopped + time.Second) // and stopped again, between grant and use
 					require.Zero(t, k.Validity())
 					require.ErrorIs(t, k.Err(), redlock.ErrLost)
 					return
 				}
 				require.ErrorIs(t, err, redlock.ErrNoQuorum)
-				require.Regexp(t, `answered after (9\.9|1m0).*of a 10s ttl`, err.Error())
+				require.Regexp(t, `answered after (9\.1|1m0).*of a 10s ttl`, err.Error())
 				time.Sleep(50 * time.Millisecond)
 				w.RequireNoKey("orders")
 			})

@@ -99,7 +99,7 @@ func TestTheValidityOfARaisedFenceCountsFromTheFirstRound(t *testing.T) {
 		begin := time.Now()
 		k := w.Hold(l, "orders", 10*time.Second)
 		require.Greater(t, time.Since(begin), 100*time.Millisecond, "two rounds")
-		require.Equal(t, begin.Add(10*time.Second-102*time.Millisecond).Round(time.Millisecond), k.Until().Round(time.Millisecond))
+		require.Equal(t, begin.Add(10*time.Second-902*time.Millisecond).Round(time.Millisecond), k.Until().Round(time.Millisecond))
 	})
 }
 

@@ -320,7 +320,7 @@ func TestASuspendedMachineFindsItsLocksLost(t *testing.T) {
 		l := w.Open(world.WithClocks(machine.Now, time.Now))
 		k := w.Hold(l, "orders", 10*time.Second)
 		machine.SetSlept(9 * time.Second)
-		require.InDelta(t, 0.9, k.Validity().Seconds(), 0.1)
+		require.InDelta(t, 0.1, k.Validity().Seconds(), 0.01)
 		require.NoError(t, k.Err())
 		machine.SetSlept(11 * time.Second)
 		require.Zero(t, k.Validity())

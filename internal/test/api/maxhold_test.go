@@ -24,7 +24,7 @@ func TestTheEndOfMaxHoldIsReachedByOneRenewal(t *testing.T) {
 			<-k.Done()
 			synctest.Wait()
 			require.Len(t, renewals, 1, "%v", renewals)
-			require.Greater(t, time.Since(begin), 11800*time.Millisecond)
+			require.Greater(t, time.Since(begin), 11240*time.Millisecond) // the renewal asks for 8.4 s at most, and loses 9 % of that
 			require.ErrorContains(t, k.Err(), "MaxHold")
 		})
 	}
@@ -36,7 +36,7 @@ func TestNoRenewalLeadsBeyondMaxHold(t *testing.T) {
 		l := w.Open()
 		end := time.Now().Add(12 * time.Second)
 		k := w.Hold(l, "orders", 10*time.Second, redlock.MaxHold(12*time.Second))
-		for _, left := range []time.Duration{7 * time.Second, 100 * time.Millisecond, 4 * time.Millisecond} {
+		for _, left := range []time.Duration{7 * time.Second, 700 * time.Millisecond, 70 * time.Millisecond, 10 * time.Millisecond, 4 * time.Millisecond} {
 			time.Sleep(time.Until(end) - left)
 			require.NoError(t, k.Renew(t.Context(), 10*time.Second))
 			require.False(t, k.Until().After(end), "%v before the end", left)

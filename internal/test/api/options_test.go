@@ -185,7 +185,7 @@ func TestEveryBadArgumentOfAnAcquireIsNamedAndNothingIsSent(t *testing.T) {
 		{"ttl below the node timeout", []redlock.Option{redlock.WithNodeTimeout(time.Second)}, "k", minTTL, nil,
 			[]string{"ttl 10ms", "above the node timeout of 1s"}},
 		{"ttl all drift", []redlock.Option{redlock.WithDrift(0.01, time.Second)}, "k", time.Second, nil,
-			[]string{"ttl 1s", "above the drift allowance of 1.01s"}},
+			[]string{"ttl 1s", "above the drift allowance of 1.09s"}},
 		{"ttl mostly drift", []redlock.Option{redlock.WithDrift(0.9, time.Second)}, "k", 10 * time.Second, nil,
 			[]string{"ttl 10s", "above the drift allowance of 10s"}},
 		{"negative Wait", nil, "k", ttl, []redlock.AcquireOption{redlock.Wait(-1)},

@@ -111,7 +111,7 @@ func TestACallWaitsForYoungNodesOnlyWithinTheLimits(t *testing.T) {
 					}
 					require.NoError(t, err)
 					requireTook(t, c.waits, begin)
-					require.Greater(t, k.Validity(), c.ttl*98/100, "the wait must not count against the TTL")
+					require.Greater(t, k.Validity(), c.ttl*90/100, "the wait must not count against the TTL")
 				})
 			})
 		}

@@ -68,7 +68,7 @@ func TestNothingAFormerHolderDoesTouchesTheNextHoldersKey(t *testing.T) {
 					require.Equal(t, 3, w.Count("orders", next.Token()))
 					for _, f := range w.Nodes {
 						require.Greater(t, f.TTL("orders"), time.Until(next.Until()), "nor its ttl")
-						require.LessOrEqual(t, f.TTL("orders"), time.Until(next.Until())+103*time.Millisecond)
+						require.LessOrEqual(t, f.TTL("orders"), time.Until(next.Until())+903*time.Millisecond)
 						if i > 3 {
 							require.NotEmpty(t, f.Commands(k.Token()+" 60000"), "the renewal should have arrived")
 						}

@@ -18,7 +18,7 @@ func TestRenewSetsTheTTLAndNeverAdds(t *testing.T) {
 		time.Sleep(4 * time.Second)
 		begin := time.Now()
 		require.NoError(t, k.Renew(t.Context(), 10*time.Second))
-		require.Equal(t, begin.Add(10*time.Second-102*time.Millisecond), k.Until())
+		require.Equal(t, begin.Add(10*time.Second-902*time.Millisecond), k.Until())
 		for range 5 {
 			require.NoError(t, k.Renew(t.Context(), 10*time.Second))
 		}
@@ -28,7 +28,7 @@ func TestRenewSetsTheTTLAndNeverAdds(t *testing.T) {
 		}
 		begin = time.Now()
 		require.NoError(t, k.Renew(t.Context(), time.Second), "a shorter ttl is set too")
-		require.Equal(t, begin.Add(time.Second-12*time.Millisecond), k.Until())
+		require.Equal(t, begin.Add(time.Second-92*time.Millisecond), k.Until())
 		time.Sleep(time.Second)
 		w.RequireNoKey("orders")
 		require.ErrorIs(t, k.Err(), redlock.ErrLost)
@@ -52,7 +52,7 @@ func TestRenewFailureNeverLengthensUntil(t *testing.T) {
 		}
 		begin := time.Now()
 		require.ErrorIs(t, k.Renew(t.Context(), time.Second), redlock.ErrNoQuorum)
-		require.Equal(t, begin.Add(time.Second-12*time.Millisecond), k.Until(), "one node has the shorter ttl now")
+		require.Equal(t, begin.Add(time.Second-92*time.Millisecond), k.Until(), "one node has the shorter ttl now")
 	})
 }
 
@@ -66,7 +66,7 @@ func TestRenewMayBeRepeatedAfterAnOutage(t *testing.T) {
 		time.Sleep(2500 * time.Millisecond)
 		begin := time.Now()
 		require.NoError(t, k.Renew(t.Context(), 10*time.Second))
-		require.Equal(t, begin.Add(10*time.Second-102*time.Millisecond), k.Until())
+		require.Equal(t, begin.Add(10*time.Second-902*time.Millisecond), k.Until())
 	})
 }
 
@@ -117,7 +117,7 @@ func TestRenewalsOfOneLockDoNotOverlap(t *testing.T) {
 		go func() { done <- k.Renew(t.Context(), 20*time.Second) }()
 		require.NoError(t, <-done)
 		require.NoError(t, <-done)
-		require.Greater(t, k.Until().Sub(begin), 19*time.Second)
+		require.Greater(t, k.Until().Sub(begin), 18*time.Second)
 		time.Sleep(100 * time.Millisecond)
 		for _, f := range w.Nodes {
 			require.Greater(t, f.TTL("orders"), time.Until(k.Until()))
@@ -282,7 +282,7 @@ func TestALostReplyToTheAcquireDoesNotBoundLaterRenewals(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 		}
 		require.Equal(t, 5, k.Nodes())
-		require.Greater(t, k.Validity(), 59*time.Second)
+		require.Greater(t, k.Validity(), 54*time.Second)
 	})
 }
 
@@ -297,7 +297,7 @@ func cutOffRenewal(w *world.World, k *redlock.Lock, ttl time.Duration) {
 	for _, f := range w.Nodes[:2] {
 		f.Resume()
 	}
-	time.Sleep(2700*time.Millisecond - world.DefaultNodeTimeout) // two of these must fit into 6 s
+	time.Sleep(2450*time.Millisecond - world.DefaultNodeTimeout) // two of these must fit into the validity of a TTL of 6 s
 }
 
 func TestOfSeveralCutOffRenewalsTheShortestBoundsTheNextOne(t *testing.T) {

@@ -63,7 +63,7 @@ func TestGuardBriefLeavesTimeToRestoreAfterLoading(t *testing.T) {
 	const ttl = 30 * time.Second
 	for name, persistence := range waysToLoad {
 		t.Run(name, func(t *testing.T) {
-			for _, loading := range []time.Duration{time.Second, 5 * time.Second, ttl - 3*time.Second} {
+			for _, loading := range []time.Duration{time.Second, 5 * time.Second, ttl*91/100 - 2700*time.Millisecond} {
 				world.Run(t, 1, func(t *testing.T, w *world.World) {
 					k := w.Hold(w.Open(guardBrief), "job", ttl, redlock.AutoRenew())
 					ready := restartLoading(w.Nodes[0], loading, persistence)

@@ -194,11 +194,11 @@ func openRated(w *world.World, rate float64, opts ...redlock.Option) *redlock.Lo
 	return l
 }
 
-// The clocks of both clients are less than 1 % off those of the nodes, one is slow, the other fast.
+// The holder's clock is so slow that it uses up its margin of 9 %, and the rival's clock is fast.
 func TestTheWindowAllowsForTheDriftOfTwoClients(t *testing.T) {
 	const ttl = 100 * time.Second
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		a, b := openRated(w, 0.991, redlock.WithRestartGuard(redlock.GuardOff)), openRated(w, 1.009) // a restores nothing
+		a, b := openRated(w, 0.911, redlock.WithRestartGuard(redlock.GuardOff)), openRated(w, 1.019) // a restores nothing
 		k := w.Hold(a, "orders", ttl)
 		for _, f := range w.Nodes[1:] {
 			f.RestartEmpty()

@@ -29,8 +29,12 @@ const (
 // comeBackRefusing stops the node, and brings it back with its keys and a new run. Until the result is
 // called, it answers each write with reply, also within scripts.
 func comeBackRefusing(n *world.Node, uptime time.Duration, reply string) (acceptWrites func()) {
+	return comeBackRefusingAfter(n, 5*time.Second, uptime, reply)
+}
+
+func comeBackRefusingAfter(n *world.Node, outage, uptime time.Duration, reply string) (acceptWrites func()) {
 	n.Stop()
-	time.Sleep(5 * time.Second)
+	time.Sleep(outage)
 	n.Answer(func(c *server.Peer, command string) bool { return refuseWrite(c, command, reply) })
 	n.Start()
 	n.StartedAgo(uptime)
@@ -120,7 +124,7 @@ func TestAHolderEndsAtOnceIfAServerThatRefusesWritesLacksAnything(t *testing.T) 
 	}
 }
 
-// The key has 1 % of its age to spare, which is less than the restore takes to arrive.
+// The key has 9 % of its age to spare, which is less than the restore takes to arrive.
 func TestALockThatIsShownLateLastsOnlyAsLongAsItsKeyIsSureTo(t *testing.T) {
 	for kind, hold := range lockKinds {
 		t.Run(kind, func(t *testing.T) {
@@ -128,7 +132,7 @@ func TestALockThatIsShownLateLastsOnlyAsLongAsItsKeyIsSureTo(t *testing.T) {
 				n, k := w.Nodes[0], hold(w)
 				until := k.Until()
 				n.Up.Delay(150 * time.Millisecond)
-				comeBackRefusing(n, asSuccessor, noReplicas)
+				comeBackRefusingAfter(n, 0, asSuccessor, noReplicas)
 				time.Sleep(5 * time.Second)
 				require.NoError(t, k.Err())
 				require.WithinRange(t, k.Until(), until.Add(-150*time.Millisecond), until.Add(-50*time.Millisecond))

@@ -417,7 +417,7 @@ func TestRestoreIsNoRenewalAndCarriesFencesAndMinHold(t *testing.T) {
 				w.Each(func(f *world.Node) {
 					require.Equal(t, k.Fence(), f.Fence("b"))
 					require.Equal(t, job.Fence(), f.Fence("job"))
-					require.InDelta(t, k.Validity()*101/100, f.TTL("b"), float64(50*time.Millisecond))
+					require.InDelta(t, k.Validity()*100/91, f.TTL("b"), float64(110*time.Millisecond)) // 9 % of the second since the restart
 				})
 				time.Sleep(10 * time.Second)
 				w.RequireNoKey("job")
@@ -513,7 +513,7 @@ func TestRestoredKeyOutlastsItsLockByTheDriftAllowance(t *testing.T) {
 		w.Each((*world.Node).RestartEmpty)
 		time.Sleep(time.Second)
 		state := inspected(w, l, "orders")
-		require.Greater(t, state.TTL, k.Validity()*101/100)
+		require.Greater(t, state.TTL, k.Validity()*109/100)
 	})
 }
 

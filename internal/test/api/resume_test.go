@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -25,7 +26,7 @@ func TestResumeAdoptsALockThatIsHeld(t *testing.T) {
 		require.NotEqual(t, former.Token(), k.Token())
 		require.Equal(t, "first:1", k.Owner())
 		require.Equal(t, "orders", k.Key())
-		require.Equal(t, begin.Add(20*time.Second-202*time.Millisecond), k.Until())
+		require.Equal(t, begin.Add(20*time.Second-1802*time.Millisecond), k.Until())
 		time.Sleep(time.Millisecond)
 		require.Equal(t, 3, k.Nodes())
 		require.Equal(t, 1, l.Stats().Holding)
@@ -157,7 +158,7 @@ func TestAResumeThatFailsShortensNoLife(t *testing.T) {
 			time.Sleep(11 * time.Second)
 			_, err = third.TryAcquire(t.Context(), "orders", time.Minute)
 			require.ErrorIs(t, err, redlock.ErrHeld)
-			require.Greater(t, k.Validity(), 48*time.Second)
+			require.Greater(t, k.Validity(), 43*time.Second)
 			require.NoError(t, k.Renew(t.Context(), time.Minute))
 			require.Equal(t, 3, w.Count("orders", k.Token()))
 			require.NoError(t, k.Release(t.Context()))
@@ -293,7 +294,8 @@ func TestANodeThatRestartsDuringTheResumptionOfANewProcessDoesNotCount(t *testin
 func TestANodeThatRestartsAfterItsVoteForAResumptionDoesNotCount(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		old := newToken("former")
-		b, heir := w.Open(), w.Open(redlock.WithNodeTimeout(time.Second))
+		b := w.Open(seam.WithoutSlew.(redlock.Option)) // so that it can renew just before its key expires
+		heir := w.Open(redlock.WithNodeTimeout(time.Second))
 		w.Nodes[0].Store("orders", old, 15*time.Second) // by a late renewal
 		begin := time.Now()
 		at := func(d time.Duration) { time.Sleep(time.Until(begin.Add(d))) }

@@ -408,7 +408,7 @@ func TestAnAttemptThroughASlowGateHasANodeTimeoutForTheOthersToo(t *testing.T) {
 		time.Sleep(time.Second)
 		w.Each(func(f *world.Node) { f.Server().Del("orders") }) // without a wake-up
 		k := next.Granted(t)
-		require.LessOrEqual(t, k.Validity(), 10*time.Second-300*time.Millisecond-102*time.Millisecond, "counted from before the gate was asked")
+		require.LessOrEqual(t, k.Validity(), 10*time.Second-300*time.Millisecond-902*time.Millisecond, "counted from before the gate was asked")
 		require.Equal(t, 2, len(b.Stats().Nodes)-1)
 	})
 }

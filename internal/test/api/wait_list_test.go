@@ -83,7 +83,7 @@ func TestALostLockGivesUpItsPlaceInTheLocalQueue(t *testing.T) {
 		<-next.Done
 		require.NoError(t, next.Err)
 		require.ErrorIs(t, k.Err(), redlock.ErrLost)
-		require.Less(t, next.At.Sub(k.Until()), 50*time.Millisecond)
+		require.Less(t, next.At.Sub(k.Until()), (90+40)*time.Millisecond) // the key outlasts the lock by 9 %
 		require.ErrorIs(t, k.Release(t.Context()), redlock.ErrLost)
 		require.Equal(t, 3, w.Count("orders", next.Lock.Token()))
 	})
@@ -346,7 +346,7 @@ func TestOptionsApplyToLocksThatWereWaitedFor(t *testing.T) {
 		require.NoError(t, k.Err(), "renewed")
 		<-k.Done()
 		require.ErrorContains(t, k.Err(), "MaxHold")
-		require.InDelta(t, 25, time.Since(next.At).Seconds(), 0.5)
+		require.InDelta(t, 24.5, time.Since(next.At).Seconds(), 0.5)
 	})
 }
 

@@ -30,8 +30,8 @@ func TestRealServersWhoseClocksStepRefuseNoFreeKey(t *testing.T) {
 	require.NoError(t, idle.Err())
 }
 
-// chrony corrects a clock by up to a twelfth. That is beyond the default allowance, which is a documented limit.
-func TestRealServersWhoseClocksAreSlewedNeedALargerAllowance(t *testing.T) {
+// chrony corrects a clock by up to a twelfth.
+func TestRealServersWhoseClocksAreSlewedGiveNoSecondHolder(t *testing.T) {
 	t.Parallel()
 	const ttl = 4 * time.Second
 	servers := redistest.SkewableForTest(t, 3)
@@ -39,7 +39,7 @@ func TestRealServersWhoseClocksAreSlewedNeedALargerAllowance(t *testing.T) {
 	for _, s := range servers[:2] {
 		require.NoError(t, s.SetClock(0, 1+1.0/12))
 	}
-	k := r.hold(r.open(redlock.WithDrift(0.1, 2*time.Millisecond)), "orders", ttl, false)
+	k := r.hold(r.open(), "orders", ttl, false)
 	_, err := r.open().Acquire(t.Context(), "orders", ttl, redlock.Wait(soon))
 	require.NoError(t, err)
 	require.Zero(t, k.Validity(), "two holders")

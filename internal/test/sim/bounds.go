@@ -16,6 +16,18 @@ func (p plan) timeout() time.Duration {
 	return defaultNodeTimeout
 }
 
+// isTight reports whether the lockers take only 1 % off a validity, like the redsync adapter. That is just what their clocks
+// need, so these runs show small errors that the default of 9 % would hide.
+func (p plan) isTight() bool { return chance(stream(p.seed, "margin"), 0.5) }
+
+// validity is what a locker makes of a TTL, by its clock.
+func (p plan) validity(ttl time.Duration) time.Duration {
+	if p.isTight() {
+		return ttl*99/100 - 2*time.Millisecond
+	}
+	return ttl*91/100 - 2*time.Millisecond
+}
+
 // probeMax is the longest time between two probes of a node that is down.
 const probeMax = 2 * time.Second
 

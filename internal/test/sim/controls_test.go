@@ -30,7 +30,7 @@ var controls = slices.Concat(
 var basicControls = []control{
 	{name: "drift 0", rule: OneHolder, from: 17, mutations: []mutation{{
 		"drift.go",
-		"return start.Add(ttl - d.Allowance(ttl))",
+		"return start.Add(ttl - d.Margin(ttl))",
 		"return start.Add(ttl)",
 	}}},
 	{name: "quorum N/2", rule: OneHolder, mutations: []mutation{{

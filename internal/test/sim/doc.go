@@ -82,7 +82,7 @@
 // up to two minutes later, unless the connection was reset. In some runs the sockets have a small send buffer.
 //
 // The clocks of a locker and a node differ by up to 1 %. No locker's clock is faster than true
-// time, because timers follow true time.
+// time, because timers follow true time. In half of the runs the lockers take only 1 % off a validity, not 9 %.
 //
 // A suspended machine sends and receives nothing, and its clock shows the gap afterwards. Its
 // goroutines go on. The simulator cannot stop a process inside the library. The tests of package

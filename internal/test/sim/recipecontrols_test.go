@@ -63,7 +63,7 @@ var recipeControls = []control{
 	}}},
 	{name: "a leader gets no notice of MaxHold", rule: OneLeader, episode: "leaders", mutations: []mutation{{
 		"do.go",
-		"(ttl - allowance) / 3",
+		"(ttl - margin) / 3",
 		"time.Duration(0)",
 	}}},
 	{name: "Close after cancel is a loss", rule: LeaderStays, episode: "leaders", mutations: []mutation{{

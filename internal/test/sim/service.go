@@ -92,7 +92,7 @@ func (s *service) hold() (held *operation, ends time.Time) {
 		time.Sleep(s.plan.timeout())
 		begin = time.Now()
 	}
-	return held, begin.Add(stretched(s.ttl*99/100-2*time.Millisecond, s.holder.machine.ppm))
+	return held, begin.Add(stretched(s.plan.validity(s.ttl), s.holder.machine.ppm))
 }
 
 // restartAll restarts all nodes, or a quorum. It returns the time of the last restart.

@@ -160,6 +160,9 @@ func (l *locker) open() {
 	chance := seam.WithChance(timedChance{}).(redlock.Option)
 	onPause := seam.OnPause(func(left time.Duration) { l.log.add(l.owner(), "waits %v for young nodes", left) }).(redlock.Option)
 	options := []redlock.Option{redlock.WithOwner(l.owner()), clocks, chance, onPause}
+	if l.plan.isTight() {
+		options = append(options, seam.WithoutSlew.(redlock.Option))
+	}
 	if l.plan.nodeTimeout > 0 {
 		options = append(options, redlock.WithNodeTimeout(l.plan.nodeTimeout))
 	}

@@ -345,7 +345,7 @@ func TestNodesThatDoNotRenewAreNotTakenForTheEndOfMaxHold(t *testing.T) {
 // longRun is one where the allowance for drift is larger than the guardian's reserve.
 var longRun = &run{ttl: time.Minute, grace: 15 * time.Second, maxHold: 90 * time.Second}
 
-const longValidity = time.Minute - time.Minute/100 - 2*time.Millisecond
+const longValidity = time.Minute - time.Minute*9/100 - 2*time.Millisecond
 
 func TestMessagesThatNobodyReadsHoldUpNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
