@@ -53,8 +53,8 @@ rediss:// for TLS. A Sentinel set or a Cluster is one node, with rediss+ for TLS
     redis+sentinel://host:26379?master_name=NAME&addr=host2:26379
     redis+cluster://host:7000?addr=host2:7000
 
-A URL's scheme, login and database apply only to its own node, so repeat them for each node. In
-redis://a,b,c/2 only c uses database 2. Stop all clients before you change a node's database.
+A URL's scheme, login and database apply only to its own node, so repeat them for each node.
+rediss://a,b,c and a,b,c/2 are refused. Stop all clients before you change a node's database.
 The parameters of go-redis for pools, timeouts, retries and the protocol are accepted and ignored.
 host:port?gate=last, or gate=last in a URL, keeps waiting lists off a distant node. All clients of
 a key must mark the same nodes, and fewer than half of them.
@@ -72,7 +72,7 @@ The config file is --config, $REDLOCK_CONFIG, ~/.config/redlock/config.yaml or
 ~/Library/Application Support does. On Windows, the last two are %AppData%\redlock\config.yaml and
 %ProgramData%\redlock\config.yaml. A flag comes before the environment, and that before the file.
 Files may be in UTF-8, or in UTF-16 with a byte order mark, and have any line endings. Values are
-used literally: variables like ${APP} are not expanded, and cause a warning.
+used literally: variables like ${APP} are not expanded, and are refused in the prefix.
 
 The password comes from REDLOCK_PASSWORD, from the file that REDLOCK_PASSWORD_FILE names, from
 REDLOCK_NODES or from the config file. --nodes takes none: every user of a machine can read command
