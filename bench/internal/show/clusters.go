@@ -9,8 +9,8 @@ import (
 	"github.com/redlock-go/redlock/bench/internal/units"
 )
 
-// clusterTTL is what docs/nodes.md recommends in a Cluster: a lock survives a failover that takes less than half its TTL.
-const clusterTTL = 40 * time.Second
+// clusterTTL is what docs/limits.md recommends in a Cluster: a lock survives a failover of up to 45 % of its TTL.
+const clusterTTL = 45 * time.Second
 
 func countKind(r *result.Result, kind string) (count int) {
 	for _, n := range r.Nodes {

@@ -82,7 +82,7 @@ func TestTheFloorOfAClusterFollowsItsKeys(t *testing.T) {
 
 func TestTheTTLOfAClusterOutlastsAFailover(t *testing.T) {
 	r := sharded(1, 1, 1)
-	require.Regexp(t, "^at least 40 s in a Cluster", advised(r, "ttl"))
+	require.Regexp(t, "^at least 45 s in a Cluster", advised(r, "ttl"))
 	r.Inputs.TTLMs = 500
-	require.Contains(t, advised(r, "ttl"), "these nodes need 40 s")
+	require.Contains(t, advised(r, "ttl"), "these nodes need 45 s")
 }

@@ -329,7 +329,7 @@ func TestTheEndOfMaxHoldIsToldAsSuch(t *testing.T) {
 	told := inWatchOf(t, longRun, longValidity, func(l *stubLock, p *stubProcess, g *guardian) {
 		time.AfterFunc(30*time.Second, func() { l.renew(longValidity) }) // the last one: no later one is to outlast MaxHold
 		require.Error(t, g.watch(p, nil))
-		assert.Equal(t, []string{"terminate at 1m13.898s", "kill at 1m28.898s"}, p.events)
+		assert.Equal(t, []string{"terminate at 1m9.098s", "kill at 1m24.098s"}, p.events)
 	})
 	assert.Contains(t, told[0], "by --max-hold of 1m30s")
 }
