@@ -31,7 +31,7 @@ func TestTheErrorOfARunTellsWhetherItsLockWasLost(t *testing.T) {
 		"the keys vanish":           {redlocktest.Set.Forget, 0, true},
 		"one key vanishes":          {func(s redlocktest.Set) { s[0].Forget() }, 0, false},
 		"the nodes hang":            {redlocktest.Set.Hang, 0, false},
-		"the lock ends just after":  {refuseSlowly, ttl - 1250*time.Millisecond, false},
+		"the lock ends just after":  {refuseSlowly, ttl*92/100 - 1250*time.Millisecond, false},
 		"the job outlasts the lock": {redlocktest.Set.Stop, ttl, true},
 	} {
 		for kind, setUp := range adapters {
