@@ -287,7 +287,7 @@ func TestAMachineThatWasSuspendedEndsTheCommandWithinASecond(t *testing.T) {
 
 func TestTheReserveLeavesRoomForRenewalsOfAShortLock(t *testing.T) {
 	for ttl, reserve := range map[time.Duration]time.Duration{
-		time.Second: 100 * time.Millisecond, 10 * time.Second: 500 * time.Millisecond, time.Hour: 500 * time.Millisecond,
+		time.Second: time.Second / 16, 10 * time.Second: 500 * time.Millisecond, time.Hour: 500 * time.Millisecond,
 	} {
 		assert.Equal(t, reserve, newGuardian(newStubLock(ttl), &run{ttl: ttl, app: &cli.App{}}).reserve)
 	}

@@ -52,15 +52,15 @@ func TestACommandDoesNotStartWithALockThatIsOverAlready(t *testing.T) {
 	require.ErrorIs(t, err, redlock.ErrLost)
 }
 
-// The reserve is a tenth of the TTL, and half a second at most.
+// The reserve is a sixteenth of the TTL, and half a second at most.
 func TestACommandStartsOnlyWithTimeLeftToKillIt(t *testing.T) {
 	const ms, lost, started = time.Millisecond, 9, child.ExitNotFound
 	for _, c := range []struct {
 		ttl, left time.Duration
 		want      int
 	}{
-		{time.Second, 100 * ms, lost},
-		{time.Second, 101 * ms, started},
+		{time.Second, 62 * ms, lost},
+		{time.Second, 63 * ms, started},
 		{time.Minute, 500 * ms, lost},
 		{time.Minute, 501 * ms, started},
 	} {
