@@ -260,7 +260,7 @@ func TestGaugesShowWhatWouldGoUnnoticed(t *testing.T) {
 	node.Server().SetPreHook(func(peer *miniserver.Peer, command string, _ ...string) bool {
 		refuses := command == "INFO" || command == "SUBSCRIBE"
 		if refuses {
-			peer.WriteError("NOPERM this user has no permissions to run the '" + command + "' command")
+			peer.WriteError("ERR unknown command '" + command + "'")
 		}
 		return refuses
 	})
