@@ -161,13 +161,13 @@ func TestClientsThatAreNilOrLeadToOneServerAreRefused(t *testing.T) {
 func TestARingOfSeveralServersIsRefusedEvenIfItIsWrapped(t *testing.T) {
 	type wrapper struct{ *redis.Ring }
 	several := redis.NewRing(&redis.RingOptions{Addrs: map[string]string{"a": closedPort, "b": "127.0.0.1:2"}})
-	defer several.Close()
+	defer func() { _ = several.Close() }()
 	for _, client := range []redis.UniversalClient{several, wrapper{several}, &wrapper{several}} {
 		_, err := NamesOf([]redis.UniversalClient{client})
 		requireNames(t, err, "clients[0]", "a Ring of 2 servers", "one client for each server")
 	}
 	single := redis.NewRing(&redis.RingOptions{Addrs: map[string]string{"a": closedPort}})
-	defer single.Close()
+	defer func() { _ = single.Close() }()
 	_, err := NamesOf([]redis.UniversalClient{wrapper{single}})
 	require.NoError(t, err)
 }
