@@ -198,7 +198,7 @@ func AutoRenew() AcquireOption { return func(c *acquireConfig) { c.autoRenew = t
 
 // MaxHold ends the lock as lost when d has passed since its acquire began, even if it is renewed.
 // So a stuck worker does not keep it for ever. d must be at least the TTL. The function of Do or
-// TryDo may use all of that time, whereas Lead tells its function early enough to stop.
+// TryDo may use that time, less up to 9 % of the TTL, whereas Lead tells its function early enough to stop.
 func MaxHold(d time.Duration) AcquireOption {
 	return func(c *acquireConfig) { c.maxHold, c.holdSet = d, true }
 }
