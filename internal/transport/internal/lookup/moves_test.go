@@ -65,7 +65,7 @@ func openNamed(t *testing.T, label string, addrs ...string) *named {
 		redlock.WithNodeTimeout(5*time.Second), redlock.WithLogger(slog.New(slog.NewTextHandler(&n.log, nil))))
 	require.NoError(t, err)
 	t.Cleanup(func() { _, _ = n.locker.Close(), n.client.Close() })
-	n.lock, err = n.locker.TryAcquire(t.Context(), label, time.Hour)
+	n.lock, err = n.locker.TryAcquire(t.Context(), label, 5*time.Minute)
 	require.NoError(t, err)
 	return n
 }
@@ -75,7 +75,7 @@ func (n *named) stays(t *testing.T, last, lookUps int32, moves int, meanwhile fu
 	n.last.Store(last)
 	n.lookUps.Store(0)
 	require.Eventually(t, func() bool { meanwhile(); return n.lookUps.Load() >= lookUps }, time.Minute, 50*time.Millisecond)
-	require.NoError(t, n.lock.Renew(t.Context(), time.Hour))
+	require.NoError(t, n.lock.Renew(t.Context(), 5*time.Minute))
 	require.NoError(t, n.locker.Close())
 	require.Equal(t, moves, strings.Count(n.log.String(), "its host name leads to another server"), n.log.String())
 }
@@ -110,7 +110,7 @@ func TestALockerFollowsItsHostNameOnlyToAnotherPrimary(t *testing.T) {
 			n.last.Store(2)
 			isRestored := func() bool { return observer.Get(t.Context(), "moves").Val() == n.lock.Token() }
 			require.Eventually(t, isRestored, time.Minute, 50*time.Millisecond)
-			_, err := n.locker.TryAcquire(t.Context(), "free", time.Hour)
+			_, err := n.locker.TryAcquire(t.Context(), "free", 5*time.Minute)
 			require.ErrorContains(t, err, "vote withheld")
 			begin := time.Now()
 			n.stays(t, 1, 3, 1, idle)
