@@ -56,8 +56,8 @@ func TestAutoRenewKeepsTheLock(t *testing.T) {
 		time.Sleep(5*time.Minute + time.Second)
 		require.NoError(t, k.Err())
 		renewals := len(w.Nodes[0].Commands("EVALSHA"))
-		require.GreaterOrEqual(t, renewals, 30, "one every ttl/2 or sooner")
-		require.LessOrEqual(t, renewals, 38, "but not before 0.4 ttl")
+		require.GreaterOrEqual(t, renewals, 33, "one after half the validity or sooner")
+		require.LessOrEqual(t, renewals, 41, "but not before 0.4 of it")
 		require.NoError(t, k.Release(t.Context()))
 		time.Sleep(time.Minute)
 		w.RequireNoKey("orders")
@@ -106,7 +106,7 @@ func TestAutoRenewEndsAtOnceWhenAQuorumHasAnotherToken(t *testing.T) {
 			require.NoError(t, f.Server().Set("orders", "someone"))
 		}
 		<-k.Done()
-		require.InDelta(t, 4.5, time.Since(begin).Seconds(), 0.56, "at the first renewal")
+		require.InDelta(t, 4.1, time.Since(begin).Seconds(), 0.47, "at the first renewal")
 		require.ErrorIs(t, k.Err(), redlock.ErrLost)
 		var q *redlock.QuorumError
 		require.ErrorAs(t, k.Err(), &q)
