@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alicebob/miniredis/v2"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/redis/go-redis/v9"
@@ -189,8 +190,8 @@ func TestEveryAlertFiresOnRealServersAndTheDashboardHasData(t *testing.T) {
 	require.NoError(t, admin.ClientKillByFilter(t.Context(), "type", "normal").Err())
 	p.eventually(`ALERTS{alertname="RedlockNodeMisconfigured",cause="auth"}`, p.finds)
 
-	hiding := redistest.ForTest(t, 1, "--rename-command", "info", "hidden-info")[0]
-	blind, err := redlock.Open([]string{hiding.URL(), "redis+sentinel://" + nodes[2].Addr() + "?master_name=m"})
+	hiding := miniredis.RunT(t) // it tells no run_id
+	blind, err := redlock.Open([]string{hiding.Addr(), "redis+sentinel://" + nodes[2].Addr() + "?master_name=m"})
 	require.NoError(t, err)
 	defer func() { _ = blind.Close() }()
 	metrics.Watch(blind)

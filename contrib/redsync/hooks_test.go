@@ -180,7 +180,7 @@ func TestOnRealServersWhatAHookDoesToOneKeyCostsOtherKeysNothing(t *testing.T) {
 func TestAWrappedRingOfSeveralServersIsRefused(t *testing.T) {
 	servers := redistest.ForTest(t, 2)
 	ring := goredislib.NewRing(&goredislib.RingOptions{Addrs: map[string]string{"a": servers[0].Addr(), "b": servers[1].Addr()}})
-	defer ring.Close()
+	defer func() { _ = ring.Close() }()
 	err := over(t, struct{ *goredislib.Ring }{ring}).NewMutex("job").TryLock()
 	require.ErrorContains(t, err, "a Ring of 2 servers is not one node")
 }
