@@ -23,9 +23,10 @@ import (
 // ErrHeld, ErrNoQuorum, ErrLost and ErrReleased exclude each other, so a switch may test them in any
 // order. ErrClosed, like the error of a ctx, is a cause, and may accompany a class.
 var (
-	// ErrNotAcquired is the class of every acquire that ended without the lock. That is ErrHeld,
+	// ErrNotAcquired is the class of a valid acquire that ended without the lock. That is ErrHeld,
 	// ErrNoQuorum, or an end before any node was asked: ctx had ended, or the Locker was closed.
 	// So it also matches an outage. To skip work because somebody else is doing it, test for ErrHeld.
+	// It does not match the error for an invalid argument, so start no work after any error.
 	ErrNotAcquired = errors.New("not acquired")
 
 	// ErrHeld means that somebody else holds the lock. Too many nodes have another token, so no

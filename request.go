@@ -188,6 +188,7 @@ func OnWait(report func(reason error)) AcquireOption {
 func Owner(s string) AcquireOption { return func(c *acquireConfig) { c.owner, c.ownerSet = s, true } }
 
 // AutoRenew renews the lock in the background until it is released or lost, or MaxHold ends.
+// The end of the acquire's ctx does not stop the renewals.
 //
 // The next renewal is due after 0.4 to 0.5 of the validity, at random. So locks acquired together are
 // not all renewed together. If more renewals are due than the nodes can answer, the lock that ends

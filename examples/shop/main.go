@@ -74,7 +74,7 @@ func serve(address string) error {
 	}
 }
 
-// Orders stands for the bank, and for the database that all instances share. Its methods need time limits of their own.
+// Orders stands for the bank, and for the database that all instances share. Its methods must return when ctx ends.
 type Orders interface {
 	IsPaid(ctx context.Context, order string) (bool, error)
 	Charge(ctx context.Context, order string) error // also marks the order as paid
@@ -88,7 +88,7 @@ func pay(ctx context.Context, locker *redlock.Locker, orders Orders, account, or
 			return err // a lock does not remember finished work
 		}
 		return orders.Charge(ctx, order) // ctx ends if the lock is lost
-	}, redlock.Wait(500*time.Millisecond))
+	}, redlock.Wait(500*time.Millisecond), redlock.MaxHold(time.Minute)) // or a charge that hangs would keep the account locked
 }
 
 func answer(err error) (status int, text string) {
