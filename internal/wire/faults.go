@@ -24,7 +24,10 @@ func TellFaults(faults []Fault) string {
 	var groups []group
 	for _, f := range faults {
 		cause := socketPlace.ReplaceAllString(f.Cause, "")
-		if i := slices.IndexFunc(groups, func(g group) bool { return isSameCause(g.cause, cause) }); i >= 0 {
+		fits := func(g group) bool { // each Sentinel advises a URL with its own address, and one of those URLs is enough
+			return isSameCause(g.cause, strings.ReplaceAll(cause, "+sentinel://"+f.Node, "+sentinel://"+g.first.Node))
+		}
+		if i := slices.IndexFunc(groups, fits); i >= 0 {
 			groups[i].nodes = append(groups[i].nodes, f.Node)
 		} else {
 			groups = append(groups, group{nodes: []string{f.Node}, cause: cause, first: f})

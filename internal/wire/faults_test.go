@@ -23,6 +23,11 @@ func TestEqualCausesAreToldOnceAndWithoutTheNodesOwnAddress(t *testing.T) {
 			{"b:1", "started 2.4s ago, votes in 59.8s"},
 			{"c:1", "started 9s ago, votes in 53s"},
 		},
+		"a:1, b:1: write redis+sentinel://a:1?master_name=x; c:1: write redis+sentinel://c:1?master_name=y": {
+			{"a:1", "write redis+sentinel://a:1?master_name=x"},
+			{"b:1", "write redis+sentinel://b:1?master_name=x"},
+			{"c:1", "write redis+sentinel://c:1?master_name=y"},
+		},
 		"a:1: connection refused":                     {{"a:1", "dial tcp a:1: connect: connection refused"}},
 		"a:1: dial tcp 10.0.0.1:1: connect: no route": {{"a:1", "dial tcp 10.0.0.1:1: connect: no route"}},
 		"a:1: dial tcp: lookup a: no such host":       {{"a:1", "dial tcp: lookup a: no such host"}},
