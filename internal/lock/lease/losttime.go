@@ -128,7 +128,7 @@ func (t *Table) doubtClock(since clock.Instant, lost time.Duration) {
 		for _, l := range leases {
 			l.renewNow()
 		}
-		t.verify(leases, lost, func(l *Lease) string { return l.storedKey(0) }) // lost time concerns all keys alike
+		t.verify(leases, lost, func(l *Lease) []string { return []string{l.storedKey(0)} }) // lost time concerns all keys alike
 	})
 }
 

@@ -122,7 +122,7 @@ func (t *Table) mayBeForgotten(n *nodeset.Node) (held, holds []*Lease) {
 func (t *Table) endTakenOver(n *nodeset.Node, leases []*Lease) {
 	t.sleep(time.Second) // by then each node has been asked twice whether it has restarted
 	if t.nodes.Guard.HasElder(n.Index) {
-		t.verify(leases, 0, (*Lease).keyInDoubt) // 0 means that our clock is not suspected of having fallen behind
+		t.verify(leases, 0, (*Lease).keysInDoubt) // 0 means that our clock is not suspected of having fallen behind
 	}
 }
 

@@ -25,7 +25,7 @@ func (t *Table) Verify(key string, tokens []string) {
 			}
 		}
 		for _, i := range t.doubtful(leases, keys) {
-			if !leases[i].verify(keys[i], 0) {
+			if answered, _ := leases[i].verify(keys[i], 0); !answered {
 				return
 			}
 		}
@@ -34,32 +34,37 @@ func (t *Table) Verify(key string, tokens []string) {
 
 // doubtful surveys the nodes, and returns the indexes of the leases whose token is not found on a quorum. keys[i] is
 // the key to check for leases[i].
-func (t *Table) doubtful(leases []*Lease, keys []string) (indexes []int) {
+func (t *Table) doubtful(leases []*Lease, keys []string) []int {
 	if len(leases) == 0 {
 		return nil
 	}
-	_, _ = t.nodes.Survey(t.nodes.Context(), keys, t.nodes.TimeToVerify(), func(v *nodeset.Survey) bool {
-		indexes = indexes[:0]
+	lacking := func(v *nodeset.Survey) (indexes []int) {
 		for i, l := range leases {
 			if v.Count(i, wire.HolderOf(l.Token())) < t.nodes.Quorum {
 				indexes = append(indexes, i)
 			}
 		}
-		return len(indexes) == 0
+		return indexes
+	}
+	survey, err := t.nodes.Survey(t.nodes.Context(), keys, t.nodes.TimeToVerify(), func(v *nodeset.Survey) bool {
+		return len(lacking(v)) == 0
 	})
-	return indexes
+	if err != nil { // the nodes have been shut down
+		return nil
+	}
+	return lacking(survey) // if all nodes were silent, the callback has never run
 }
 
-// verify asks the nodes how long they really keep each of these leases, and asks again until a quorum has answered.
+// verify asks the nodes how long they really keep each of these leases, and asks again until the answers settle it.
 // The parameter lost is the time that our clock may have lost. Simply subtracting that time from the validity of each
-// lease would let a manual EXPIRE on one key end all other leases. keyOf returns the key to ask for, or "" to ask for none.
-func (t *Table) verify(leases []*Lease, lost time.Duration, keyOf func(*Lease) string) {
+// lease would let a manual EXPIRE on one key end all other leases. keysOf returns the keys to ask for.
+func (t *Table) verify(leases []*Lease, lost time.Duration, keysOf func(*Lease) []string) {
 	for ; len(leases) > 0 && !t.nodes.IsClosed(); lost = 0 {
 		var group errgroup.Group
 		group.SetLimit(64)
 		for i, l := range leases {
 			group.Go(func() error {
-				if key := keyOf(l); key == "" || l.verify(key, lost) {
+				if l.verifyAll(keysOf(l), lost) {
 					leases[i] = nil
 				}
 				return nil
@@ -73,34 +78,48 @@ func (t *Table) verify(leases []*Lease, lost time.Duration, keyOf func(*Lease) s
 	}
 }
 
-// keyInDoubt returns the key that stands for a lease of which any one key may have been freed by force. For a lease with several
-// keys, that is the first that a quorum lacks, or "" if there is none.
-func (l *Lease) keyInDoubt() string {
-	if len(l.keys) == 1 {
-		return l.storedKey(0)
-	}
+// keysInDoubt returns the keys of the lease that may have been freed by force. If there are several keys, one survey rules out
+// those that a quorum confirms.
+func (l *Lease) keysInDoubt() (inDoubt []string) {
 	keys := make([]string, len(l.keys))
 	for i := range keys {
 		keys[i] = l.storedKey(i)
 	}
-	if lacking := l.table.doubtful(slices.Repeat([]*Lease{l}, len(keys)), keys); len(lacking) > 0 {
-		return keys[lacking[0]]
+	if len(keys) == 1 {
+		return keys
 	}
-	return ""
+	for _, i := range l.table.doubtful(slices.Repeat([]*Lease{l}, len(keys)), keys) {
+		inDoubt = append(inDoubt, keys[i])
+	}
+	return inDoubt
+}
+
+// verifyAll verifies each of the keys, and reports whether all are settled. It gives up as soon as too few nodes answer.
+func (l *Lease) verifyAll(keys []string, lost time.Duration) bool {
+	allSettled := true
+	for _, key := range keys {
+		answered, settled := l.verify(key, lost)
+		if !answered {
+			return false
+		}
+		allSettled = allSettled && settled
+	}
+	return allSettled
 }
 
 // verify shortens the validity of the lease to the time for which a quorum keeps key, and ends the lease if no time
-// is left. It returns false if too few nodes answered.
-func (l *Lease) verify(key string, lost time.Duration) (done bool) {
+// is left. answered is false if too few nodes have answered. settled is false if the lease lives on only because a silent node
+// may have its token: if A has had the token restored and B lacks it, only C can tell whether the key was freed by force.
+func (l *Lease) verify(key string, lost time.Duration) (answered, settled bool) {
 	l.mu.Lock()
 	start, believed, ended := l.nodes.Now(), l.until, l.stage != held
 	l.mu.Unlock()
 	if ended {
-		return true
+		return true, true
 	}
 	readings, err := l.nodes.InspectAs(l.nodes.Context(), key, l.Token())
 	if err != nil { // the nodes have been shut down
-		return true
+		return true, true
 	}
 	until := start.Add(l.keptFor(readings.ByNode, start, believed.Left(start), lost))
 
@@ -116,7 +135,14 @@ func (l *Lease) verify(key string, lost time.Duration) (done bool) {
 			l.lose("a quorum no longer holds its token")
 		}
 	}
-	return readings.Answered() >= l.nodes.Quorum
+	holding := 0
+	for _, r := range readings.ByNode {
+		if r.Token == l.Token() {
+			holding++
+		}
+	}
+	settled = l.stage != held || holding >= l.nodes.Quorum || readings.Answered() == l.nodes.Len()
+	return readings.Answered() >= l.nodes.Quorum, settled
 }
 
 // keptFor returns for how long a quorum keeps the token, counted from start. valid is the validity that the lease

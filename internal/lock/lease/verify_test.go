@@ -43,7 +43,7 @@ func TestAVerificationKeepsALockWhoseKeyHasNoExpiry(t *testing.T) {
 		l := w.Hold("orders", time.Minute)
 		w.Nodes[0].Server().Del("orders")
 		w.Nodes[0].Store("orders", l.Token(), 0)
-		require.True(t, l.verify("orders", 0))
+		require.True(t, l.verifyAll([]string{"orders"}, 0))
 		require.NoError(t, l.Err())
 	})
 }
@@ -58,7 +58,7 @@ func TestAVerificationKeepsALockThatStillWaitsForItsRestore(t *testing.T) {
 			n.RestartEmpty()
 		}
 		time.Sleep(3 * time.Second)
-		require.True(t, l.verify("orders", 0))
+		require.True(t, l.verifyAll([]string{"orders"}, 0))
 		require.NoError(t, l.Err())
 	})
 }

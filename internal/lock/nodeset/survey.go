@@ -28,7 +28,7 @@ func (v *Survey) Count(k int, holder wire.Holder) (n int) {
 
 // Survey asks all nodes who holds the keys, with one command for each node. After each answer it runs the given callback,
 // and returns when the callback returns true, when all nodes have answered, or at the timeout. It returns ctx.Err() if ctx
-// ends the wait, and ErrClosed if Shutdown does.
+// ends the wait, and ErrClosed if Shutdown does. The callback does not run at the timeout, so it never runs if all nodes are silent.
 func (s *Set) Survey(
 	ctx context.Context, keys []string, timeout time.Duration, enough func(*Survey) bool,
 ) (*Survey, error) {

@@ -120,3 +120,27 @@ func TestALockLearnsAfterOneRestartThatAnyOfItsKeysWasFreed(t *testing.T) {
 		})
 	}
 }
+
+// A second after the restart, the holder asks whether it still has its keys. If it took silence for a yes, the restart of the next
+// node would restore the token on a quorum.
+func TestSilentNodesDoNotConfirmALockThatWasFreed(t *testing.T) {
+	for _, keys := range [][]string{{"b"}, {"a", "b"}} {
+		for _, silent := range [][]int{{0, 1, 2}, {1, 2}, {2}} {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l := w.Open()
+				k, intact := w.HoldAll(l, keys, time.Hour), w.HoldAll(l, []string{"c", "d"}, time.Hour)
+				time.Sleep(time.Minute)
+				w.Each(func(n *world.Node) { n.Server().Del("b") })
+				w.Nodes[0].RestartEmpty()
+				time.Sleep(990 * time.Millisecond)
+				for _, i := range silent {
+					w.Nodes[i].Hang()
+					time.AfterFunc(250*time.Millisecond, w.Nodes[i].Resume)
+				}
+				time.Sleep(5 * time.Second)
+				require.ErrorIs(t, k.Err(), redlock.ErrLost, "keys %v, silent nodes %v", keys, silent)
+				require.NoError(t, intact.Err())
+			})
+		}
+	}
+}
