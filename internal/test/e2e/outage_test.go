@@ -28,11 +28,21 @@ func TestAStoppedNodeCostsItsCallersNeitherErrorsNorGoroutines(t *testing.T) {
 
 // liveGoroutines returns the number and the stacks of one instant, because a burst may be over by the next.
 // runtime.NumGoroutine also counts goroutines that have ended, for as long as the garbage collector is freeing their stacks.
+//
+// The number leaves out the timers that go-redis starts for each map of a Cluster. They fire a minute later, also if the client is
+// closed, so hundreds from an earlier test may run at once.
 func liveGoroutines(t *testing.T) (n int, stacks string) {
 	var profile strings.Builder
 	require.NoError(t, pprof.Lookup("goroutine").WriteTo(&profile, 1))
-	_, err := fmt.Sscanf(profile.String(), "goroutine profile: total %d", &n)
-	require.NoError(t, err)
+	_, groups, _ := strings.Cut(profile.String(), "\n") // after the total, each group of equal stacks begins with its size
+	for group := range strings.SplitSeq(strings.TrimSpace(groups), "\n\n") {
+		var size int
+		_, err := fmt.Sscanf(group, "%d @", &size)
+		require.NoError(t, err, group)
+		if !strings.Contains(group, "newClusterState") {
+			n += size
+		}
+	}
 	return n, profile.String()
 }
 
