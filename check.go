@@ -15,8 +15,8 @@ import (
 // Ping and Check tell whether the nodes are fit for locks.
 
 // Ping tests the connection, for the start of a service or its readiness probe. It returns nil as soon as a quorum of the nodes
-// has answered and is up, as [NodeStats] defines that. So it fails with a wrong password, a replica, or one server under two names.
-// It writes nothing, and is not an attempt in Stats or Trace.
+// has answered and is up, as [NodeStats] defines that. So it fails with a wrong password, a replica, one server under two names,
+// or a Cluster of several shards that is given by plain addresses. It writes nothing, and is not an attempt in Stats or Trace.
 //
 // Ping asks at once, and normally takes one round trip. Without a quorum it keeps asking for a second, or for as long as a new
 // Locker is still connecting; see the [time limits]. The end of ctx ends it sooner, but a later deadline does not prolong it.
@@ -24,10 +24,16 @@ import (
 // Errors: [ErrNoQuorum], as a [*QuorumError] with the cause for each node. If ctx or Close ended the call, the error also wraps
 // ctx's error or [ErrClosed].
 //
-// A result of nil does not promise a lock; [Locker.Check] tries real ones. Ping ignores the restart guard, the user's rights to your
-// keys, paused writes, and single shards of a Cluster. It notices a full server only after locks have failed there, and likewise a
-// Cluster that is down if the user may not call EXISTS for redlock-greeting*. It can take 10 s to notice that a primary has become a
-// replica, or that a hook of the client refuses all commands.
+// A result of nil does not promise a lock; [Locker.Check] tries real ones. Ping misses these problems, or notices them late:
+//   - It ignores the restart guard, the user's rights to your keys, and paused writes.
+//   - It ignores single shards of a Cluster, and a Cluster that refuses writes, even if all its shards do.
+//   - It notices that any other server refuses writes, for example because it is full, only after locks have failed there.
+//   - It needs the right to PTTL on redlock-greeting* to notice that a Cluster is down, and the right to CLUSTER SLOTS to notice
+//     that a plain address belongs to a Cluster. Without these rights, it may notice only after locks have failed.
+//   - It does not notice that a Ring or a wrapped client leads to only one server of a Cluster.
+//   - It can take 10 s to notice that a primary has become a replica, or that a hook of the client refuses all commands.
+//
+// After a node has recovered, Ping can repeat the node's error for a few seconds, until the Locker has tested the node again.
 //
 // If Ping fails in one instance of a service, it usually fails in all, so a readiness probe takes them out of service together.
 // Do not use it as a liveness probe, because the Locker reconnects by itself, and a restart of the process would not help.

@@ -40,6 +40,7 @@ type Commander interface {
 	HasRefused() bool               // it has rejected an acquire or a renewal, and has taken no write since
 	RoundTrip() time.Duration       // a moving average of the round-trip time; 0 before the first reply
 	Health() error                  // why the node is not up, or nil; it is for reports, and not for choosing a gate
+	OverallHealth() error           // Health without the reasons that may concern only some keys
 	Stats() node.Stats
 
 	Run() error              // connects, and sends until Stop

@@ -37,11 +37,7 @@ func (s *Set) Ping(ctx context.Context, unheard error) (Answers[wire.Value], err
 		if p == nil {
 			break
 		}
-		health := s.nodes[p.node].Health()
-		if wire.IsAboutKey(health) { // a caller has kept asking for a key that the node denies, and other keys may work
-			health = nil
-		}
-		answers.Errs[p.node] = cmp.Or(health, p.err)
+		answers.Errs[p.node] = cmp.Or(s.nodes[p.node].OverallHealth(), p.err)
 		if answers.Errs[p.node] != nil && (s.Left(retryBy) > 0 || s.connecting.Load() > 0) {
 			time.AfterFunc(pingPause, func() { ask(p.node, p.try+1) })
 		} else {

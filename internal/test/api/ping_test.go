@@ -3,10 +3,12 @@ package api
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/alicebob/miniredis/v2/server"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -145,7 +147,7 @@ func TestPingPassesBehindAHookThatRefusesItsKeyButNotOneThatRefusesAll(t *testin
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		var o obstructor
 		l := openHooked(w, o.hook(t.Context(), obstructions["refuses"]))
-		o.text.Store(new("exists"))
+		o.text.Store(new("pttl"))
 		for range 3 {
 			require.NoError(t, l.Ping(t.Context()))
 		}
@@ -174,7 +176,7 @@ func TestAPingThatMeetsAStallDelaysNoOtherShard(t *testing.T) {
 
 func TestPingFailsOnAClusterThatIsDown(t *testing.T) {
 	world.Run(t, 2, func(t *testing.T, w *world.World) {
-		w.Each(func(n *world.Node) { n.FailPrefix("EXISTS", "CLUSTERDOWN The cluster is down") })
+		w.Each(func(n *world.Node) { n.FailPrefix("PTTL", "CLUSTERDOWN The cluster is down") })
 		l := openSharded(w)
 		require.ErrorContains(t, l.Ping(t.Context()), "CLUSTERDOWN", "during the first contact")
 		require.ErrorContains(t, l.Ping(t.Context()), "CLUSTERDOWN")
@@ -194,6 +196,41 @@ func TestPingNeitherFailsForAHungShardNorDelaysTheOthers(t *testing.T) {
 			require.Less(t, time.Since(begin), 10*time.Millisecond)
 			require.NoError(t, <-ping)
 		}
-		require.Contains(t, strings.Join(healthy.Commands(""), "\n"), "EXISTS redlock-greeting")
+		require.Contains(t, strings.Join(healthy.Commands(""), "\n"), "PTTL redlock-greeting")
+	})
+}
+
+func TestPingIgnoresAShardThatRefusesWrites(t *testing.T) {
+	for _, refusal := range []string{"NOREPLICAS Not enough good replicas to write.", "OOM command not allowed", "MISCONF disk full"} {
+		withEachShardSick(t, func(t *testing.T, w *world.World, sick, healthy *primary) {
+			l := openSharded(w)
+			sick.FailPrefix("SET", refusal)
+			for range 3 {
+				_, _ = l.TryAcquire(t.Context(), sick.key(0), time.Minute)
+			}
+			require.False(t, l.Stats().Nodes[0].Up)
+			require.NoError(t, l.Ping(t.Context()))
+			w.Hold(l, healthy.key(0), time.Minute)
+		})
+	}
+}
+
+func TestARefusalThatPingIgnoresHidesNoOtherProblem(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		m := mayEvict(w.Nodes[0], "volatile-lru", 500)
+		w.Nodes[0].Intercept(func(c *server.Peer, args []string) bool {
+			isDenied := slices.Contains(args, "denied")
+			if isDenied {
+				c.WriteError("NOPERM this user has no permissions to access one of the keys used as arguments")
+			}
+			return isDenied
+		})
+		l := w.Open()
+		for range 3 {
+			_, _ = l.TryAcquire(t.Context(), "denied", time.Minute)
+		}
+		m.used.Store(950)
+		time.Sleep(11 * time.Second)
+		require.ErrorContains(t, l.Ping(t.Context()), "noeviction")
 	})
 }

@@ -82,6 +82,7 @@ var keyShapes = long.Size([]string{"%s", "a}%s", "{tag}%s"}, []string{"%s", "a}%
 func offersEverything(t *testing.T, d deployment, servers []*redistest.Server) {
 	a, b := d.open(t), d.open(t)
 	fencedA, fencedB := d.open(t, redlock.WithFencing()), d.open(t, redlock.WithFencing())
+	require.NoError(t, a.Ping(t.Context()))
 	for _, shape := range keyShapes {
 		key := func() string { return fmt.Sprintf(shape, unused("x")) }
 		t.Run(fmt.Sprintf(shape, "x"), func(t *testing.T) {

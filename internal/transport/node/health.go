@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -18,14 +17,27 @@ const logPause = 5 * time.Second
 // Health returns nil if the node is up. Otherwise it returns the first reason that applies: the node is unreachable, refuses every
 // lock, cannot vote, or took a node timeout for its latest answer. Gates use [Node.Answers] instead, because only one Locker may
 // have met that late answer, and Lockers must agree on the gate. Health allocates nothing and reads no clock.
-func (n *Node) Health() error {
+func (n *Node) Health() error { return n.healthExcept(func(error) bool { return false }) }
+
+// OverallHealth is Health without the reasons that may concern only some keys. A caller may have kept asking for a key that the
+// node denies, or whose shard refuses writes. The node then counts as refusing until a lock succeeds, but a service that has
+// failed its readiness probe gets no requests, and tries no lock.
+func (n *Node) OverallHealth() error {
+	return n.healthExcept(func(err error) bool { return wire.IsAboutKey(err) || n.IsCluster() && wire.RefusesWrites(err) })
+}
+
+func (n *Node) healthExcept(isIgnored func(error) bool) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	err := cmp.Or(n.fault, n.refusal(), n.unfit)
-	if err == nil && n.isSlow() {
+	for _, err := range [...]error{n.fault, n.refusal(), n.unfit} {
+		if err != nil && !isIgnored(err) {
+			return err
+		}
+	}
+	if n.isSlow() {
 		return n.errSlow
 	}
-	return err
+	return nil
 }
 
 // refusal returns the error that every acquire and renewal currently gets, as from a full server, or nil.

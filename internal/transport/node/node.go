@@ -104,6 +104,9 @@ type Node struct {
 	replica   atomic.Bool            // the server has told that it is one
 	misnamed  atomic.Bool            // once true, it stays true
 
+	// clusterMember is true if the latest connection leads to a server in cluster mode, but not to the rest of its Cluster.
+	clusterMember atomic.Bool
+
 	// lateAnswers counts the answers in a row that have taken a node timeout, on any connection. The first greeting does
 	// not count. While the count is above 0, the node is slow, and its health is errSlow, which never changes.
 	lateAnswers atomic.Int64

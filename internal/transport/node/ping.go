@@ -2,32 +2,70 @@ package node
 
 import (
 	"cmp"
+	"fmt"
 	"strconv"
 
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Ping calls heed once, with nil if the server has answered. A command that is renamed or denied counts as answered, and so does
-// one that a hook has stopped: a hook that stops everything takes the node down with its next INFO, within 5 s.
-//
-// A client may lead to a Cluster, which answers PING while it is down, and may send PING to a shard that hangs. So it gets EXISTS,
-// which fails at once if its key's shard is known to be down. Each try has another key, until one reaches a shard that works.
+// Ping calls heed once, with nil if the server has answered, and is not just one of the servers of a Cluster.
 func (n *Node) Ping(try int, heed func(err error)) {
-	q := newQuestion([]any{"ping"}, func(a Answer) {
+	first := newQuestion([]any{"ping"}, nil)
+	if n.Opaque() {
+		first = n.keyedPing(try)
+	}
+	n.ping(first, func(_ wire.Value, err error) {
+		if err == nil && n.clusterMember.Load() { // a new node knows this only after its first answer
+			n.pingClusterMember(try, heed)
+			return
+		}
+		heed(err)
+	})
+}
+
+// keyedPing makes a question for a node that may lead to a Cluster, which answers PING while it is down. Its client may also send
+// PING to a shard that hangs, whereas a command with a key fails at once if its shard is known to be down. Each try has another
+// key, until one reaches a shard that works.
+//
+// The command is PTTL, because servers tag EXISTS as a command for several shards. A ClusterClient that follows such tags
+// refuses the whole pipeline, including the locks in it.
+func (n *Node) keyedPing(try int) *question {
+	key := n.Prefix + wire.GreetingKey
+	if try > 0 {
+		key += strconv.Itoa(try)
+	}
+	q := newQuestion([]any{"pttl", key}, nil)
+	q.Key = key // calls for other keys need not wait for the answer
+	return q
+}
+
+// pingClusterMember pings a server in cluster mode that is used without following redirections. Locks work there only if it serves
+// all slots. If the Cluster has a single range of slots, any key shows whether this server serves it.
+func (n *Node) pingClusterMember(try int, heed func(err error)) {
+	n.ping(newQuestion([]any{"cluster", "slots"}, nil), func(slots wire.Value, err error) {
+		switch {
+		case err != nil:
+			heed(err)
+		case len(slots.List) > 1:
+			heed(fmt.Errorf("is one server of a Cluster, and refuses the keys of the others: write %s, or give a ClusterClient to New",
+				wire.ClusterURL("")))
+		default:
+			n.ping(n.keyedPing(try), func(_ wire.Value, err error) { heed(err) })
+		}
+	})
+}
+
+// ping submits q, and calls heed once. A command that is renamed or denied counts as answered, and so does one that a hook has
+// stopped: a hook that stops everything takes the node down with its next INFO, within 5 s.
+func (n *Node) ping(q *question, heed func(reply wire.Value, err error)) {
+	q.heed = func(a Answer) {
 		err := cmp.Or(a.Err, a.Reply.Err())
 		if a.Intercepted || wire.IsLasting(err) {
 			err = nil
 		}
-		heed(wire.Explain(err))
-	})
-	if n.Opaque() {
-		q.Key = n.Prefix + wire.GreetingKey // with a Key, calls for other keys need not wait for the answer
-		if try > 0 {
-			q.Key += strconv.Itoa(try)
-		}
-		q.args = []any{"exists", q.Key}
+		heed(a.Reply, wire.Explain(err))
 	}
 	if err := n.Submit(&q.Call, n.Clock()); err != nil {
-		heed(err)
+		heed(wire.Value{}, err)
 	}
 }

@@ -122,7 +122,7 @@ func (l *Link) takeTurn() bool {
 }
 
 // send sends the commands as one pipeline, and stores their replies in replies. It returns the commands whose replies
-// may be votes. If byScript is true, [runIDScript] follows each such command, unless its stamp can be trusted. EXISTS is not
+// may be votes. If byScript is true, [runIDScript] follows each such command, unless its stamp can be trusted. Reads are not
 // among them, or [Link.findKey] would settle on a key that the user may only read, and restarts would go unnoticed.
 func (l *Link) send(
 	ctx context.Context, commands [][]any, replies []wire.Value, byScript bool,
@@ -140,7 +140,7 @@ func (l *Link) send(
 		}
 		sent = append(sent, args)
 		into = append(into, &replies[i])
-		if len(keys) == 0 || args[0] == "exists" || callsScript(args, l.cluster.cfg.Release) {
+		if len(keys) == 0 || args[0] == "exists" || args[0] == "pttl" || callsScript(args, l.cluster.cfg.Release) {
 			continue
 		}
 		vote := &keyedCommand{args: args, key: keys[0], index: len(sent) - 1, reply: &replies[i]}
