@@ -33,6 +33,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -48,6 +49,7 @@ import (
 	"github.com/redlock-go/redlock/bench/internal/show"
 	"github.com/redlock-go/redlock/bench/internal/units"
 	"github.com/redlock-go/redlock/internal/config"
+	"github.com/redlock-go/redlock/internal/config/textfile"
 )
 
 const (
@@ -184,7 +186,8 @@ func (c *command) firstOfItsClass(s settings.Settings, err error, inWarmUp bool)
 	if inWarmUp {
 		class += ", in the warm-up"
 	}
-	return fmt.Sprintf("bench: first failure (%s): %s", class, settings.WithoutFlags(s.Config.ExplainText(message)))
+	message = settings.WithoutFlags(s.Config.ExplainText(message))
+	return fmt.Sprintf("bench: first failure (%s): %s", class, textfile.Printable(message))
 }
 
 // measure sets up the nodes, runs the load on them and takes them down again.
@@ -273,5 +276,9 @@ func (c *command) complain(err error) {
 	if isOfConfig(err) {
 		text = settings.WithoutFlags(text)
 	}
-	_, _ = fmt.Fprintln(c.stderr, "bench:", text)
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		lines[i] = textfile.Printable(line)
+	}
+	_, _ = fmt.Fprintln(c.stderr, "bench:", strings.Join(lines, "\n"))
 }

@@ -12,7 +12,12 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/redlock-go/redlock/internal/config/textfile"
 )
+
+// maxFileMiB limits config files, passwords, certificates and keys.
+const maxFileMiB = 4
 
 // readFile reads the named config file, else the first one in the other places. Only a named file
 // has to be there and readable: a service may have the home of another user.
@@ -26,7 +31,7 @@ func (from Sources) readFile() (s Settings, skipped []skippedFile, err error) {
 		return s, nil, err
 	}
 	for _, path := range from.Places {
-		text, err := os.ReadFile(path)
+		text, err := textfile.Read(path, maxFileMiB)
 		switch {
 		case err == nil:
 			s, err = from.configOf(path, text)
@@ -57,7 +62,7 @@ func Shown(name string) string {
 
 // readNamed reads a file that the user has named. Its error shows no password.
 func readNamed(name string) ([]byte, error) {
-	text, err := os.ReadFile(name)
+	text, err := textfile.Read(name, maxFileMiB)
 	if failed, ok := errors.AsType[*fs.PathError](err); ok {
 		failed.Path = Shown(name)
 	}

@@ -80,7 +80,7 @@ func (s Settings) inWords(err error) string {
 			}
 		}
 	}
-	return fmt.Sprintf("%s: %s", about, text)
+	return fmt.Sprintf("%s: %s", about, NewWording(LibraryAdvice...).Of(text))
 }
 
 // flagOf names the flags for options of the library.

@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"strings"
 	"unicode/utf8"
@@ -21,8 +20,8 @@ var Variables = []string{
 const checkSentinelPassword = "check the Sentinels' user and password in REDLOCK_SENTINEL_USERNAME and " +
 	"REDLOCK_SENTINEL_PASSWORD, or in the URL"
 
-// SentinelAdvice has pairs for a [strings.Replacer]: the library's advice about the Sentinels' login, and the tools'.
-var SentinelAdvice = []string{
+// sentinelAdvice has pairs for [NewWording]: the library's advice about the Sentinels' login, and the tools'.
+var sentinelAdvice = []string{
 	wire.GiveSentinelPassword, "put the Sentinels' password in REDLOCK_SENTINEL_PASSWORD, or REDLOCK_SENTINEL_PASSWORD_FILE",
 	wire.CheckSentinelPassword, checkSentinelPassword,
 	wire.DropSentinelPassword, "remove it from REDLOCK_SENTINEL_PASSWORD or the URL, and put the primary's in REDLOCK_PASSWORD",
@@ -109,7 +108,7 @@ func readPassword(variable, file string) (string, error) {
 
 // readSetting returns one password from a config file.
 func readSetting(file, setting string) (string, error) {
-	content, err := os.ReadFile(file)
+	content, err := readNamed(file)
 	if err != nil {
 		return "", fmt.Errorf("config file: %w", err)
 	}

@@ -75,6 +75,7 @@ func (s Settings) ExplainText(text string) string {
 }
 
 func (s Settings) hint(text string) string {
+	text = WithoutQuoted(text)
 	if s.lacksHead(text) {
 		return firstURLHint
 	}
@@ -178,7 +179,7 @@ var margins = regexp.MustCompile(`(?m)^[\t\pZ]+|[\t\pZ\x1a]+$`)
 // readPEM reads the file that a setting names. It also accepts a certificate in DER, the format that
 // Windows exports by default.
 func (s Settings) readPEM(setting, path string) ([]byte, error) {
-	if strings.Contains(path, "-----BEGIN") { // the error of ReadFile would show a private key
+	if strings.Contains(path, "-----BEGIN") { // the error of reading it would show a private key
 		return nil, fmt.Errorf("%s: takes the name of a file, not its content", s.Where(setting))
 	}
 	data, err := readNamed(path)

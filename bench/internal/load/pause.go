@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/settings"
 	"github.com/redlock-go/redlock/bench/internal/units"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
@@ -74,7 +75,7 @@ func explainPause(err error, nodes []redlock.NodeStats, s settings.Settings) err
 	var young []wire.Fault
 	for _, n := range failed.Nodes {
 		if _, isYoung := errors.AsType[nodeset.WithheldError](n.Err); isYoung {
-			young = append(young, wire.Fault{Node: n.Node, Cause: n.Err.Error()})
+			young = append(young, wire.Fault{Node: n.Node, Cause: result.Words(n.Err.Error())})
 		}
 	}
 	up := slices.DeleteFunc(nodes, func(n redlock.NodeStats) bool { return !n.Up })

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,9 +14,11 @@ import (
 	"github.com/redlock-go/redlock/internal/config/textfile"
 )
 
+const maxFileMiB = 64
+
 // Read reads a document of -json. An error names the file and says what to do.
 func Read(path string) (*Result, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path, maxFileMiB)
 	if err != nil {
 		return nil, fmt.Errorf("%w; name a result of bench -json", err)
 	}

@@ -60,10 +60,10 @@ func (s *Settings) noteUnusedVariables() {
 
 var (
 	flagAsAlternative = regexp.MustCompile(`, or use --[a-z-]+$`)
-	flagOfSetting     = regexp.MustCompile(`\B--(tls|cacert|cert|key|sni)\b`)
+	flagOfSetting     = regexp.MustCompile(`(^| )--(tls|cacert|cert|key|sni)\b`)
 )
 
 // WithoutFlags rewords a text of package config, which names flags that only the command redlock has.
 func WithoutFlags(text string) string {
-	return flagOfSetting.ReplaceAllString(flagAsAlternative.ReplaceAllString(text, ""), "the config file's $1")
+	return flagOfSetting.ReplaceAllString(flagAsAlternative.ReplaceAllString(text, ""), "${1}the config file's $2")
 }

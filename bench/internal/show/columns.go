@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/redlock-go/redlock/internal/config/textfile"
 )
 
 const lineWidth = 80 // nothing but a long word makes a line longer
@@ -14,7 +16,14 @@ type table struct {
 	rows [][]string
 }
 
-func (t *table) row(cells ...string) { t.rows = append(t.rows, cells) }
+// row adds a row. Its cells may have a server's words, or those of a file.
+func (t *table) row(cells ...string) {
+	row := make([]string, len(cells))
+	for i, cell := range cells {
+		row[i] = textfile.Printable(cell)
+	}
+	t.rows = append(t.rows, row)
+}
 
 func (t *table) write(b *strings.Builder) {
 	widths := make([]int, len(t.rows[0]))
@@ -40,7 +49,7 @@ func (t *table) write(b *strings.Builder) {
 	}
 }
 
-// wrapped breaks text between words and indents each line.
+// wrapped breaks text between words and indents each line. The text may have a server's words, or those of a file.
 func wrapped(text, indent string) string {
 	var b strings.Builder
 	line := indent
@@ -52,7 +61,7 @@ func wrapped(text, indent string) string {
 		if line != indent {
 			line += " "
 		}
-		line += word
+		line += textfile.Printable(word)
 	}
 	return b.String() + line + "\n"
 }

@@ -2,6 +2,8 @@ package textfile
 
 import (
 	"encoding/binary"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"unicode/utf16"
@@ -42,4 +44,15 @@ func TestDamageInUTF16StaysVisible(t *testing.T) {
 
 func TestAllLinesEndAlike(t *testing.T) {
 	require.Equal(t, "a\nb\nc\nd\n", string(Decode([]byte(mark+"a\r\nb\rc\r\n"+mark+"d\n"))))
+}
+
+func TestReadStopsAtItsLimit(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "file")
+	require.NoError(t, os.WriteFile(path, make([]byte, 1<<20), 0o600))
+	data, err := Read(path, 1)
+	require.NoError(t, err)
+	require.Len(t, data, 1<<20)
+	require.NoError(t, os.Truncate(path, 1<<20+1))
+	_, err = Read(path, 1)
+	require.EqualError(t, err, "read "+path+": larger than the limit of 1 MiB")
 }

@@ -159,7 +159,7 @@ func (q *acquire) acquire() error {
 	}
 	return q.app.WithNodes(func(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
 		lock, err := q.take(q.app.Outer().Admit(ctx, l, q.keys[0], q.shared), s, l, opts)
-		switch err = cli.NameHolder(l, q.keys, q.holders, q.shared, q.app.Outer(), err); {
+		switch err = cli.SuggestWait(cli.NameHolder(l, q.keys, q.holders, q.shared, q.app.Outer(), err)); {
 		case errors.Is(err, redlock.ErrHeld):
 			return cli.Exit(cli.ExitHeld, err)
 		case err != nil:
@@ -193,8 +193,7 @@ func (q *acquire) take(
 		defer stop()
 		return l.AcquireAll(ctx, q.keys, q.ttl, append(opts, limit, onWait)...)
 	}
-	lock, err := cli.TryAcquire(ctx, l, &q.pause, q.keys, q.holders, q.ttl, opts...)
-	return lock, cli.SuggestWait(err)
+	return cli.TryAcquire(ctx, l, &q.pause, q.keys, q.holders, q.ttl, opts...)
 }
 
 // tell prints a line for people. It stays out of the output, which a shell or a JSON parser reads.

@@ -60,7 +60,7 @@ The readers of a key (--shared) are listed below it, and its TTL is the longest 
 
 Clients that wait for a key are counted below it, and under "waiting" with --json. That is null if
 the user may not read {KEY}:redlock-waiters with ZRANGE. Several callers in one process may count
-as one, and a client that has crashed counts for up to 30s.
+as one. A client that has crashed, or that has got the key and now holds it, counts for up to 30s.
 
 Exit status: 0, or 69 if too few nodes answered or the list ended before any lock was found.`,
 		Example: `  sh:          redlock status lock:jobprocessor lock:invoices

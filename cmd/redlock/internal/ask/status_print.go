@@ -214,7 +214,7 @@ func (s *status) documents(views []permits) []keyJSON {
 		k.Quorum, k.Time = len(s.settings.Nodes)/2+1, now
 		k.Waiting = p[0].waiting
 		if v.err != nil {
-			k.Error = cli.Words(v.err.Error())
+			k.Error = cli.Reworded(v.err)
 		} else {
 			k.Held = &state.Held
 		}

@@ -3,7 +3,9 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"strings"
 	"time"
 
@@ -78,3 +80,29 @@ func TryAcquire(
 		}
 	}
 }
+
+// allowMore matches the end of the library's error after a wait that was too short.
+var allowMore = regexp.MustCompile(` \([^()]*allow more with redlock\.Wait\)$`)
+
+// SuggestWait adds the advice to wait to the result of [NameHolder], if waiting would help. It is not for scheduled jobs,
+// which would then run on every machine in turn.
+func SuggestWait(err error) error {
+	held, isNamed := errors.AsType[*heldError](err)
+	switch {
+	case err == nil, isNamed && held.mayLast, mayBeData(err), allowMore.MatchString(err.Error()):
+		return err
+	case IsPause(err):
+		return fmt.Errorf("%w; --wait forever waits for its end", err)
+	case errors.Is(err, redlock.ErrHeld):
+		return fmt.Errorf("%w (--wait forever waits until it is free)", err)
+	}
+	return err
+}
+
+// WithoutWait takes the library's advice to wait longer out of an error's text.
+func WithoutWait(err error) error { return withoutWaitError{err} }
+
+type withoutWaitError struct{ error }
+
+func (e withoutWaitError) Error() string { return allowMore.ReplaceAllString(e.error.Error(), "") }
+func (e withoutWaitError) Unwrap() error { return e.error }

@@ -81,33 +81,18 @@ func StatusOf(err error) int {
 	return ExitInternal
 }
 
-// advice tells people what to do about errors of the library.
-var advice = []struct {
-	class error
-	text  string
-}{
-	{redlock.ErrHeld, "--wait forever waits until it is free"},
-	{redlock.ErrNoQuorum, "redlock check says what is wrong with the nodes"},
-}
-
-// ErrorLine is the text for people: one line, with advice.
+// ErrorLine is the text for people: one line, with advice after an outage.
 func ErrorLine(err error) string {
 	if err == nil || err.Error() == "" {
 		return ""
 	}
-	text := Words(strings.TrimPrefix(err.Error(), "redlock: "))
-	if about, found := strings.CutPrefix(text, "Owner: "); found {
-		text = "--owner: " + about
-	}
-	text = strings.ReplaceAll(strings.TrimSpace(text), "\n", "; ")
+	text := strings.ReplaceAll(strings.TrimSpace(Text(err)), "\n", "; ")
 	round, _ := errors.AsType[*redlock.QuorumError](err) // only this tells that an outage caused a loss
-	_, hasAdvice := errors.AsType[*outerLockError](err)
-	hasAdvice = hasAdvice || strings.Contains(err.Error(), wire.MayBeData) || IsPause(err)
-	for _, a := range advice {
-		if !hasAdvice && (errors.Is(err, a.class) || round != nil && errors.Is(round, a.class)) {
-			text += " (" + a.text + ")"
-			break
-		}
+	isOutage := errors.Is(err, redlock.ErrNoQuorum) || round != nil && errors.Is(round, redlock.ErrNoQuorum)
+	if isOutage && !mayBeData(err) && !IsPause(err) {
+		text += " (redlock check says what is wrong with the nodes)"
 	}
 	return "redlock: " + PrintableLine(text)
 }
+
+func mayBeData(err error) bool { return strings.Contains(err.Error(), wire.MayBeData) }

@@ -64,10 +64,10 @@ func nameHolder(found [][]*redlock.State, reader Shared, refusal error) error {
 		}
 		key := permits[0].Key
 		if bool(reader) && IsOpenToReaders(permits[0]) {
-			return &heldError{key, "closed to new readers, because " + WritersTurn, refusal}
+			return &heldError{key: key, state: "closed to new readers, because " + WritersTurn, err: refusal}
 		}
 		if o := OccupantsOf(permits); o.String() != "" {
-			return &heldError{key, o.withTTL(), refusal}
+			return Verbatim(&heldError{key: key, state: o.withTTL() + o.age(), mayLast: o.mayLast(), err: refusal})
 		}
 		if blocked := Blocked(permits[0]); blocked != nil && len(permits) == 1 {
 			return blocked
@@ -95,6 +95,7 @@ func Blocked(s *redlock.State) (err error) {
 // heldError is a refusal with the name of the holder.
 type heldError struct {
 	key, state string
+	mayLast    bool // a wait for the key might never end
 	err        error
 }
 

@@ -29,7 +29,8 @@ func NeedKeys(least, most int) cobra.PositionalArgs {
 // CheckKeys refuses empty keys and duplicates. The commands that take a lock also refuse keys with
 // invisible parts, or that look like a flag. The others accept them, so that any lock can be inspected, renewed and released.
 func CheckKeys(c *cobra.Command, keys []string) error {
-	for i, key := range keys {
+	seen := make(map[string]bool, len(keys))
+	for _, key := range keys {
 		switch {
 		case key == "":
 			return UsageError(c, "a key is empty")
@@ -38,9 +39,10 @@ func CheckKeys(c *cobra.Command, keys []string) error {
 		case takesLock(c) && hasTypographicDash(key):
 			return UsageError(c, fmt.Sprintf("%q begins with a typographic dash, as a flag does that was copied from a web page; "+
 				"type %s with plain hyphens", key, asFlag(key)))
-		case slices.Contains(keys[:i], key):
+		case seen[key]:
 			return UsageError(c, fmt.Sprintf("the key %q is given twice", key))
 		}
+		seen[key] = true
 	}
 	return nil
 }

@@ -47,11 +47,8 @@ func (o Outer) explain(found [][]*redlock.State, refusal error) error {
 		if permits != nil && !slices.ContainsFunc(permits, func(s *redlock.State) bool { return !o.holds(s) }) {
 			const state = "held by the lock under which this command runs, so it would wait for itself; " +
 				"leave out the inner lock, or give --shared to both"
-			return &outerLockError{heldError{permits[0].Key, state, refusal}}
+			return &heldError{key: permits[0].Key, state: state, mayLast: true, err: refusal}
 		}
 	}
 	return nil
 }
-
-// outerLockError is a refusal for which waiting is no remedy.
-type outerLockError struct{ heldError }

@@ -67,11 +67,54 @@ func (o Occupants) withTTL() string {
 	case len(o.running) != 1 || len(o.finished) > 0:
 		return o.String()
 	case o.running[0].TTL < 0 && o.running[0].Owner == "":
-		return o.String() + ", without an end; that " + wire.MayBeData
+		return o.String() + ", without an end; that " + Words(wire.MayBeData)
 	case o.running[0].TTL < 0:
 		return o.String() + ", without an end"
 	}
 	return fmt.Sprintf("%s for another %v, longer if it is renewed", o, Rounded(o.running[0].TTL))
+}
+
+// oldest returns the age and the TTL of the running holder that came first. The age is 0 if no token has a date.
+func (o Occupants) oldest() (age, ttl time.Duration) {
+	for _, s := range o.running {
+		if s.Age > age {
+			age, ttl = s.Age, s.TTL
+		}
+		for _, r := range s.Readers {
+			if r.Age > age {
+				age, ttl = r.Age, r.TTL
+			}
+		}
+	}
+	return age, ttl
+}
+
+// mayHang reports whether a holder is older than the rest of its TTL. That rest then says little about the job's end: a job
+// that hangs is renewed for ever.
+func (o Occupants) mayHang() bool {
+	age, ttl := o.oldest()
+	return age >= leastAge && age > ttl
+}
+
+// mayLast reports whether a wait for the key might never end.
+func (o Occupants) mayLast() bool {
+	return o.mayHang() || slices.ContainsFunc(o.running, func(s *redlock.State) bool { return s.TTL < 0 })
+}
+
+// leastAge is the shortest age that is told, because the date in a token is only right to about a second.
+const leastAge = 2 * time.Second
+
+// age continues [Occupants.withTTL] with how long the key has been held, or is empty.
+func (o Occupants) age() string {
+	age, _ := o.oldest()
+	if age < leastAge {
+		return ""
+	}
+	text := fmt.Sprintf("; it was locked %s ago", Rounded(age.Truncate(time.Second)))
+	if o.mayHang() {
+		text += " (if that job hangs, stop it, and limit its next runs with --max-hold)"
+	}
+	return text
 }
 
 const maxNamed = 5

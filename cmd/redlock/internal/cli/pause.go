@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/config"
 	"github.com/redlock-go/redlock/internal/seam"
 )
 
@@ -43,13 +44,5 @@ func (p *Pause) since(begun time.Time) time.Duration {
 // IsPause reports whether an acquire has failed only because the nodes are too young to vote. The library tells that
 // only in words.
 func IsPause(err error) bool {
-	return err != nil && strings.Contains(err.Error(), seam.PauseEnds)
-}
-
-// SuggestWait adds to the error of an acquire without --wait that this flag would outlast a pause. Other errors stay as they are.
-func SuggestWait(err error) error {
-	if IsPause(err) {
-		return fmt.Errorf("%w; --wait forever waits for its end", err)
-	}
-	return err
+	return err != nil && strings.Contains(config.WithoutQuoted(err.Error()), seam.PauseEnds)
 }

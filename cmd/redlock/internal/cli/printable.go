@@ -24,11 +24,4 @@ func Printable(text string) string {
 }
 
 // PrintableLine is Printable for a long text of ours with a node's words in it.
-func PrintableLine(text string) string {
-	return strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return unicode.ReplacementChar
-		}
-		return r
-	}, text)
-}
+func PrintableLine(text string) string { return textfile.Printable(text) }

@@ -52,7 +52,7 @@ func registerTLS(flags *pflag.FlagSet, t *config.TLS) {
 
 // Settings returns the settings for this run. An error says where they come from. a.Command must be set.
 func (a *App) Settings() (Settings, error) {
-	warn := func(text string) { _, _ = fmt.Fprintln(a.Err, "redlock: warning:", text) }
+	warn := func(text string) { _, _ = fmt.Fprintln(a.Err, "redlock: warning:", PrintableLine(text)) }
 	from := config.Sources{
 		File:       cmp.Or(a.Nodes.config, a.Getenv("REDLOCK_CONFIG")),
 		Places:     config.UsualPlaces(a.Getenv),

@@ -34,6 +34,7 @@ type guardian struct {
 	tell    func(format string, args ...any)
 	stopped atomic.Bool // the command was stopped, and must not go on
 	asked   bool        // somebody wants us to end
+	paused  bool        // this process has stood still since the last renewal
 	ready   time.Time   // when the command has had time to set up its signal handlers
 
 	maxHold time.Duration // 0: no limit
@@ -71,6 +72,7 @@ func (g *guardian) watch(p process, signals <-chan os.Signal) (failed error) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var killAt time.Time // once terminated
+	before := g.left()
 	for {
 		select {
 		case <-p.Done():
@@ -87,6 +89,9 @@ func (g *guardian) watch(p process, signals <-chan os.Signal) (failed error) {
 		case <-timer.C:
 		}
 		left := g.left()
+		passed := before - left // negative after a renewal
+		g.paused = passed > 2*lookEvery || g.paused && passed >= 0
+		before = left
 		p.GoOn(g.keeperLimit())
 		if failed == nil && (lost == nil || left <= g.grace+g.reserve) {
 			failed, lost = g.failure(left), nil
@@ -164,6 +169,10 @@ func (g *guardian) failure(left time.Duration) error {
 	}
 	if g.maxHold != 0 && !g.lock.Until().Before(g.limit) {
 		return fmt.Errorf("the lock on %q ends in %v, by --max-hold of %v", g.lock.Key(), round(left), g.maxHold)
+	}
+	if g.paused || g.stopped.Load() {
+		return fmt.Errorf("the lock on %q ends in %v: redlock or its machine was paused, so it was not renewed",
+			g.lock.Key(), round(left))
 	}
 	return fmt.Errorf("the lock on %q ends in %v: the nodes have not renewed it (redlock check says what is wrong "+
 		"with them)", g.lock.Key(), round(left))

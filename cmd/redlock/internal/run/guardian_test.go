@@ -422,3 +422,16 @@ func TestTheEndWaitsForHungNodesOnlyIfNobodyMinds(t *testing.T) {
 		})
 	}
 }
+
+func TestTheNodesAreNotBlamedForAPauseOfTheMachine(t *testing.T) {
+	for cause, renews := range map[string]bool{"redlock or its machine was paused": false, "the nodes have not renewed it": true} {
+		told := inWatch(t, func(l *stubLock, p *stubProcess, g *guardian) {
+			time.AfterFunc(1500*time.Millisecond, func() { l.suspend(10 * time.Second) })
+			if renews {
+				time.AfterFunc(2500*time.Millisecond, func() { l.renew(30 * time.Second) })
+			}
+			require.Error(t, g.watch(p, nil))
+		})
+		assert.Contains(t, told[0], cause)
+	}
+}

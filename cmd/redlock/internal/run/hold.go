@@ -25,6 +25,7 @@ func (r *run) hold(lock *redlock.Lock, signals <-chan os.Signal) error {
 	}
 	g := newGuardian(lock, r)
 	if left := g.left(); left <= g.reserve { // we were stopped since the grant
+		g.paused = true
 		_ = r.free(lock) // it was lost, or is by now
 		return cli.Exit(r.exitLost, g.failure(left))
 	}
@@ -38,7 +39,7 @@ func (r *run) hold(lock *redlock.Lock, signals <-chan os.Signal) error {
 	}
 	c, err := child.Start(config)
 	if err != nil {
-		return errors.Join(cli.Exit(child.NotStartedStatus(err), r.withHint(err)), r.free(lock))
+		return errors.Join(cli.Exit(child.NotStartedStatus(err), cli.Verbatim(r.withHint(err))), r.free(lock))
 	}
 	if r.detached && r.wait.Option() != nil {
 		g.ready = time.Now().Add(startupTime)

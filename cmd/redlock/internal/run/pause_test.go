@@ -35,7 +35,10 @@ func runOnNewServer(t *testing.T, flags string, meanwhile func(*run, *world.Worl
 		}
 		begun := time.Now()
 		_, err := r.acquire(nil)
-		got.took, got.error = time.Since(begun), cli.ErrorLine(err)
+		got.took = time.Since(begun)
+		if err != nil {
+			got.error = cli.ErrorLine(r.advise(err))
+		}
 	})
 	got.said = out.String()
 	return got
@@ -98,4 +101,12 @@ func TestAStandbyThatSeesItsOnlyServerRestartIsOfferedBriefWithItsPrice(t *testi
 	})
 	assert.Empty(t, got.error)
 	assert.Regexp(t, `ends by itself; --restart-guard brief shortens it to 2s, but .* can get a rival\); still trying\n`, got.said)
+}
+
+func TestAJobIsNeverToldToWaitOutAPause(t *testing.T) {
+	for _, flags := range []string{"-E 0", "-E 0 --shared", "-E 0 --min-hold 0", "-E 0 --wait 1s", "--min-hold 1m --wait 1s"} {
+		got := runOnNewServer(t, "--ttl 5m "+flags, nil)
+		assert.Contains(t, got.error, "ends by itself", flags)
+		assert.NotContains(t, got.error, "--wait", flags)
+	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"os/signal"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -37,7 +36,7 @@ func (r *run) execute() error {
 		r.note("%s", origin)
 	}
 	if err := child.Find(r.command[0]); err != nil { // another machine may have it, so leave it the key
-		return cli.Exit(child.NotStartedStatus(err), r.withHint(err))
+		return cli.Exit(child.NotStartedStatus(err), cli.Verbatim(r.withHint(err)))
 	}
 	options := []redlock.Option{r.pause.Option(r.tellPause)}
 	if r.fence {
@@ -52,7 +51,7 @@ func (r *run) execute() error {
 	defer func() { cli.Close(r.locker, r.linger) }()
 	lock, err := r.acquire(signals)
 	if err != nil {
-		return r.notRun(s.Explain(cli.NameHolder(r.locker, r.keys, r.holders, r.shared, r.outer, err)))
+		return r.notRun(s.Explain(r.advise(cli.NameHolder(r.locker, r.keys, r.holders, r.shared, r.outer, err))))
 	}
 	defer r.noteLock(lock).Stop()
 	return r.hold(lock, signals)
@@ -103,8 +102,7 @@ func (r *run) acquire(signals <-chan os.Signal) (*redlock.Lock, error) {
 
 func (r *run) ask(ctx context.Context) (*redlock.Lock, error) {
 	if r.wait.Option() == nil {
-		lock, err := r.try(ctx)
-		return lock, r.explainPause(err)
+		return r.try(ctx)
 	}
 	options := r.options()
 	if !r.verbose && !r.app.Asks { // or showWaiting tells
@@ -132,9 +130,7 @@ func (r *run) notRun(err error) error {
 	case status != 0:
 		return cli.Exit(status, err)
 	case errors.Is(err, redlock.ErrHeld) && !cli.IsSameJob(err):
-		// Not wrapped, because the usual advice to wait would run the job on every machine.
-		r.tell("the command was not run, and may not have run elsewhere: %s (see redlock help jobs)",
-			strings.TrimPrefix(err.Error(), "redlock: "))
+		r.say("the command was not run, and may not have run elsewhere: %s (see redlock help jobs)", cli.Text(err))
 	case !cli.IsSameJob(err) || r.verbose || r.app.Asks:
 		r.tell("the command was not run: %w", err)
 	}

@@ -24,6 +24,11 @@ func (r *run) tell(format string, args ...any) {
 	r.messages.print(cli.ErrorLine(fmt.Errorf(format, args...)))
 }
 
+// say is tell for a text that is in the command's words already. The keys and names in it stay as they are.
+func (r *run) say(format string, args ...any) {
+	r.messages.print("redlock: " + cli.PrintableLine(fmt.Sprintf(format, args...)))
+}
+
 // tellPause prints why the run waits for nodes that have just started. A scheduled job waits in silence unless somebody
 // watches it, because cron mails any output. If the job then gets no lock, its error gives the reason.
 func (r *run) tellPause(line string) {
@@ -40,17 +45,19 @@ func (r *run) tellBackground(processes []string) {
 	if len(processes) > most {
 		names += " and others"
 	}
-	r.tell("the command has ended, but the lock is kept until its background processes end: %s; "+
+	r.say("the command has ended, but the lock is kept until its background processes end: %s; "+
 		"if they need no lock, add -o (--close)", names)
 }
 
-// explainPause adds to an error why a run without --wait has not outlasted a pause. It does not suggest --wait for a
+// advise adds to an acquire's error what would help, or why a job has not outlasted a pause. It never suggests --wait for a
 // scheduled job, which would then run on every machine.
-func (r *run) explainPause(err error) error {
+func (r *run) advise(err error) error {
 	switch {
-	case r.minHold == 0:
+	case r.minHold == 0 && r.exitHeld != 0:
 		return cli.SuggestWait(err)
-	case r.retries || !cli.IsPause(err): // the library explains the end of its retries
+	case r.wait.Option() != nil:
+		return cli.WithoutWait(err)
+	case r.minHold == 0 || r.retries || !cli.IsPause(err): // the library explains the end of its retries
 		return err
 	case r.scheduled:
 		return fmt.Errorf("%w; with --exit-held 0, a job waits for that pause only if its --min-hold is five times as long", err)
@@ -108,7 +115,7 @@ func missingInterpreter(path string) error {
 // note prints a line with --verbose.
 func (r *run) note(format string, args ...any) {
 	if r.verbose {
-		r.messages.print("redlock: " + cli.PrintableLine(cli.Words(fmt.Sprintf(format, args...))))
+		r.say(format, args...)
 	}
 }
 
@@ -146,13 +153,12 @@ func (r *run) trace() *redlock.Trace {
 			case errors.Is(info.Err, redlock.ErrLost): // the guardian tells
 			case unrenewed.Swap(failed) == failed:
 			case failed:
-				r.note("%s; still trying, the lock lasts until %s", strings.TrimPrefix(info.Err.Error(), "redlock: "),
-					info.Until.Format(time.TimeOnly))
+				r.note("%s; still trying, the lock lasts until %s", cli.Text(info.Err), info.Until.Format(time.TimeOnly))
 			default:
 				r.note("%s: renewed again", r.named(r.keys...))
 			}
 		},
-		NodeDown: func(node string, err error) { r.note("%s: %v", node, err) },
+		NodeDown: func(node string, err error) { r.note("%s: %s", node, cli.Text(err)) },
 		NodeUp:   func(node string, _ time.Duration) { r.note("%s is up again", node) },
 	}
 }
