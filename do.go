@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 )
@@ -118,8 +119,12 @@ func (k *Lock) work(ctx context.Context, fn func(ctx context.Context, lock *Lock
 // outcome combines the two results of work into the error that Do returns. It hides the error classes that would
 // misreport what happened to the work.
 func outcome(lost, err error) error {
-	if lost != nil && !errors.Is(err, lost) {
-		err = errors.Join(err, lost)
+	switch {
+	case lost == nil || errors.Is(err, lost):
+	case err == nil:
+		err = lost
+	default: // the text begins with the loss, because err is often only its effect, but errors.As looks into err first
+		err = fmt.Errorf("%[2]w; the function returned: %[1]w", err, lost)
 	}
 	switch {
 	case errors.Is(err, ErrLost): // the lost lock is this lock, or another lock that fn took

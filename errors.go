@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/lease"
@@ -122,8 +122,10 @@ type QuorumError struct {
 	cause  error         // why the call ended before the votes decided: the ctx error, ErrClosed, …; may be nil
 
 	waited    bool     // the call has waited, and has now given up
+	cure      string   // what may help a call that has used up its time to wait; "" if nothing is known to
 	isAwaited bool     // it is given to OnWait, and the call waits out the pause whatever its own limit
 	metData   bool     // the gate has found another type under the key, or a foreign value without an expiry
+	isForeign bool     // the gate has found a value that is not a token of this library
 	isTunable bool     // the Locker has one node, and WithNodeTimeout would give it more time
 	wereDown  []string // the nodes that were down before the call began, so their errors are older than the call
 }
@@ -171,7 +173,8 @@ func (l *Locker) describe(keys []string, f *lease.Failure) *QuorumError {
 	e.isTunable = len(f.Reasons) == 1 && !l.cfg.isAdapter && !isCappedByTTL
 	if f.RefusedAtGate() {
 		e.owner = ownerAtGate(f.Gate.Holder)
-		e.metData = f.Gate.Holder == "" || !f.Gate.Timed && e.owner == ""
+		e.isForeign = e.owner == ""
+		e.metData = f.Gate.Holder == "" || !f.Gate.Timed && e.isForeign
 	}
 	if f.Reasons != nil {
 		e.Nodes = make([]NodeError, len(f.Reasons))
@@ -186,13 +189,14 @@ func (l *Locker) describe(keys []string, f *lease.Failure) *QuorumError {
 }
 
 // ownerAtGate names the holder that a gate has told. It never shows the token, which is the right to release the lock.
+// It returns "" for a value that is not a token.
 func ownerAtGate(token string) string {
 	if token == wire.Reserved {
 		return "a caller that has waited longer"
 	}
 	owner := wire.OwnerOf(token)
-	if strings.ContainsFunc(owner, func(r rune) bool { return !unicode.IsPrint(r) }) {
-		return ""
+	if strconv.Quote(owner) != `"`+owner+`"` { // another client may have stored any bytes
+		return keyname.Quote(owner)
 	}
 	return keyname.Shorten(owner)
 }
@@ -225,10 +229,10 @@ func (e *QuorumError) Error() string {
 	switch {
 	case !e.waited:
 		return e.outcome()
-	case e.cause != nil, e.metData, e.class == ErrNoQuorum && e.lasts == 0: // a longer wait does not mend a wrong password
+	case e.cure == "":
 		return fmt.Sprintf("%s; waited %v", e.outcome(), clock.Rounded(e.Elapsed))
 	}
-	return fmt.Sprintf("%s; waited %v (allow more with redlock.Wait)", e.outcome(), clock.Rounded(e.Elapsed))
+	return fmt.Sprintf("%s; waited %v (%s)", e.outcome(), clock.Rounded(e.Elapsed), e.cure)
 }
 
 func (e *QuorumError) outcome() string {
@@ -239,7 +243,7 @@ func (e *QuorumError) outcome() string {
 	if verdict := e.verdict(); verdict != "" {
 		parts = append(parts, verdict)
 	}
-	if e.Nodes == nil && e.class != errAwaited {
+	if e.Nodes == nil && !errors.Is(e.class, ErrHeld) {
 		return strings.Join(append(parts, "no node was asked"), ": ")
 	}
 	text, faults := strings.Join(parts, ": "), wire.TellFaults(e.faults())
@@ -250,6 +254,9 @@ func (e *QuorumError) outcome() string {
 		return text + "; " + faults
 	case e.advice != "":
 		return text + ": " + faults + " (" + e.advice + ")"
+	case e.class == ErrLost && e.Op != string(lease.OpResume): // to the holder, all these causes look alike
+		return text + ": " + faults + " (the key was gone before its time: it was deleted, evicted or released by force, " +
+			"or the server lost its data)"
 	case e.isTunable && mayBeBusy(e.Nodes[0].Err): // no other node can stand in for a busy one
 		return text + ": " + faults + " (if the server is only busy, raise WithNodeTimeout)"
 	default:
@@ -269,10 +276,7 @@ func (e *QuorumError) verdict() string {
 	case nil, ErrNotAcquired:
 		return ""
 	case ErrHeld:
-		if e.metData {
-			return fmt.Sprintf("%v by a value that %s", ErrHeld, wire.MayBeData)
-		}
-		return fmt.Sprintf("%v by %s", ErrHeld, cmp.Or(e.owner, "another caller"))
+		return e.held()
 	case ErrNoQuorum:
 		return e.noQuorum()
 	default:
@@ -280,11 +284,24 @@ func (e *QuorumError) verdict() string {
 	}
 }
 
+// held names what is in the way, as far as the gate has told. The other nodes only tell that the key exists.
+func (e *QuorumError) held() string {
+	switch {
+	case e.metData:
+		return fmt.Sprintf("%v by a value that %s", ErrHeld, wire.MayBeData)
+	case e.isForeign:
+		return fmt.Sprintf("%v by another library's lock, or by data such as a cached record", ErrHeld)
+	case e.owner != "":
+		return fmt.Sprintf("%v by %s", ErrHeld, e.owner)
+	}
+	return ErrHeld.Error()
+}
+
 func (e *QuorumError) noQuorum() string {
 	text := ErrNoQuorum.Error()
 	switch {
 	case e.lasts > 0:
-		text += fmt.Sprintf(" for %v", clock.Rounded(e.lasts))
+		text += fmt.Sprintf(" for another %v", clock.Rounded(e.lasts))
 	case e.Granted >= e.Quorum: // the cause has overruled the votes
 		return ""
 	}

@@ -31,6 +31,7 @@ func TestErrHeldAndErrNoQuorumAreErrNotAcquiredAndNoOtherClassIsAnother(t *testi
 }
 
 func TestTheTextOfAQuorumErrorNamesOperationReasonVotesAndNodes(t *testing.T) {
+	const gone = " (the key was gone before its time: it was deleted, evicted or released by force, or the server lost its data)"
 	ioTimeout := errors.New("i/o timeout")
 	for _, c := range []struct {
 		name string
@@ -41,7 +42,7 @@ func TestTheTextOfAQuorumErrorNamesOperationReasonVotesAndNodes(t *testing.T) {
 			Op: "acquire", Keys: []string{"orders"}, Quorum: 2, Refused: 2, Failed: 1,
 			Nodes: []NodeError{{"a:1", lease.ErrOtherToken}, {"b:1", lease.ErrOtherToken}, {"c:1", ioTimeout}},
 			class: ErrHeld,
-		}, `redlock: acquire "orders": the key is held by another caller; c:1: i/o timeout`},
+		}, `redlock: acquire "orders": the key is held; c:1: i/o timeout`},
 		{"no quorum", &QuorumError{
 			Op: "acquire", Keys: []string{"orders"}, Quorum: 3, Granted: 2, Refused: 1, Failed: 2,
 			Nodes: []NodeError{{"a:1", nil}, {"b:1", lease.ErrOtherToken}, {"c:1", ioTimeout}, {"d:1", errors.New("connection refused")}, {"e:1", nil}},
@@ -63,12 +64,12 @@ func TestTheTextOfAQuorumErrorNamesOperationReasonVotesAndNodes(t *testing.T) {
 			Op: "renew", Keys: []string{"orders"}, Quorum: 2, Refused: 3,
 			Nodes: []NodeError{{"a:1", lease.ErrMissing}, {"b:1", lease.ErrMissing}, {"c:1", lease.ErrOtherToken}},
 			class: ErrLost,
-		}, `redlock: renew "orders": lock lost: a:1, b:1: did not have the key; c:1: holds another token`},
+		}, `redlock: renew "orders": lock lost: a:1, b:1: did not have the key; c:1: holds another token` + gone},
 		{"release found nothing", &QuorumError{
 			Op: "release", Keys: []string{"orders"}, Quorum: 2, Granted: 1, Refused: 2,
 			Nodes: []NodeError{{"a:1", nil}, {"b:1", lease.ErrMissing}, {"c:1", lease.ErrOtherToken}},
 			class: ErrLost,
-		}, `redlock: release "orders": lock lost: b:1: did not have the key; c:1: holds another token`},
+		}, `redlock: release "orders": lock lost: b:1: did not have the key; c:1: holds another token` + gone},
 		{"release not confirmed", &QuorumError{
 			Op: "release", Keys: []string{"orders"}, Quorum: 2, Failed: 2,
 			Nodes: []NodeError{{"a:1", ioTimeout}, {"node 1", io.EOF}, {"c:1", round.ErrNotHeard}},
@@ -77,7 +78,7 @@ func TestTheTextOfAQuorumErrorNamesOperationReasonVotesAndNodes(t *testing.T) {
 		{"several keys with odd characters", &QuorumError{
 			Op: "acquire", Keys: []string{"a b", "c\n"}, Quorum: 1, class: ErrHeld, Refused: 1,
 			Nodes: []NodeError{{"a:1", lease.ErrOtherToken}},
-		}, `redlock: acquire "a b", "c\n": the key is held by another caller`},
+		}, `redlock: acquire "a b", "c\n": the key is held`},
 		{"the only node is down", &QuorumError{
 			Op: "acquire", Keys: []string{"orders"}, Quorum: 1, Failed: 1, class: ErrNoQuorum, Nodes: []NodeError{{"a:1", io.EOF}},
 		}, `redlock: acquire "orders": no quorum: a:1: EOF`},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/redlock-go/redlock/internal/lock/contend"
 	"github.com/redlock-go/redlock/internal/lock/waiting"
@@ -69,6 +70,16 @@ func (l *Locker) outerReader(ctx context.Context, q *request) contend.Holder {
 		}
 	}
 	return nil
+}
+
+// isInsideReader reports whether q is for a writer that runs inside a reader of one of its keys, and so waits for itself.
+func (l *Locker) isInsideReader(ctx context.Context, q *request) bool {
+	for s := scopeOf(ctx); s != nil && !q.shared; s = s.outer {
+		if s.shared && slices.ContainsFunc(q.keys, func(key string) bool { return s.holds(l, key) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // outerCall returns the scope that a request reenters, or nil if the request must acquire its key in the ordinary way.

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/seam"
 )
 
@@ -143,15 +145,20 @@ func (l *Locker) announcePause(q *request, patience time.Duration) {
 	default: // even without WithLogger, because a test that seems to hang has no other clue
 		shieldedLogger(cmp.Or(l.cfg.logger, slog.Default())).Warn(fmt.Sprintf(
 			"redlock: new locks must wait %v, until Redis has run for a TTL: it has just started or failed over, "+
-				"and may have forgotten locks that are still held; %s", clock.Rounded(left), l.adviceForTests()))
+				"and may have forgotten locks that are still held%s", clock.Rounded(left), l.adviceForTests()))
 	}
 }
 
+// adviceForTests returns a clause on how to turn the guard off. It returns "" after a restart or failover, because locks
+// may then really have been forgotten.
 func (l *Locker) adviceForTests() string {
-	if l.cfg.isAdapter {
-		return "only in tests, avoid this with REDSYNC_RESTART_GUARD=off"
+	switch {
+	case slices.ContainsFunc(l.nodes.All(), func(n *nodeset.Node) bool { return n.Identity().HasChanged() }):
+		return ""
+	case l.cfg.isAdapter:
+		return "; only in tests, avoid this with REDSYNC_RESTART_GUARD=off"
 	}
-	return "only in tests, avoid this with redlock.WithRestartGuard(redlock.GuardOff)"
+	return "; only in tests, avoid this with redlock.WithRestartGuard(redlock.GuardOff)"
 }
 
 // adviceOnPause is for the error of a call that has failed only because of a pause, which lasts so much longer.
@@ -162,9 +169,9 @@ func (l *Locker) adviceOnPause(q *request, lasts time.Duration) string {
 	case l.cfg.guard != GuardAuto || lasts <= guard.Grace:
 		return ends
 	case isFirstRun:
-		return ends + "; " + l.adviceForTests()
-	case l.nodes.Len() == 1 && !l.cfg.isAdapter:
-		return ends + "; GuardBrief shortens it to 2s, but then a holder that is paused or cut off can get a rival"
+		return ends + l.adviceForTests()
+	case l.nodes.Len() == 1 && !l.cfg.isAdapter && q.minHold == 0: // with a shorter pause, a forgotten hold repeats its job sooner
+		return ends + "; GuardBrief shortens it to 2s, but can admit a second holder while the first is paused or cut off"
 	}
 	return ends
 }

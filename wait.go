@@ -2,6 +2,8 @@ package redlock
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -9,6 +11,7 @@ import (
 	"github.com/redlock-go/redlock/internal/lock/contend"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/waiting"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // await is AcquireAll for a request.
@@ -29,7 +32,9 @@ func (l *Locker) await(ctx context.Context, q *request) (k *Lock, err error) {
 	if failure != nil {
 		l.callFailed(ctx, &call.request, failure)
 		e := l.requestError(q, failure)
-		e.waited = call.hasWaited
+		if call.hasWaited {
+			call.explainWait(e, failure)
+		}
 		err = e
 	}
 	if call.hasWaited {
@@ -61,7 +66,8 @@ func (c *waitingCall) acquire() (*Lock, *lease.Failure) {
 		limit = q.wait
 	}
 	pace := waiting.NewPace(c.ctx, q.since, limit, q.waitSet, l.cfg.backoffBase, l.cfg.backoffMax)
-	if l.shedsWaiter(q, pace.Left(q.since)) {
+	// A call whose ctx has ended must not join a line, where a lock that was just released could make the key seem held.
+	if c.ctx.Err() != nil || l.shedsWaiter(q, pace.Left(q.since)) {
 		return l.attempt(c.ctx, q, contend.FirstTry())
 	}
 	q.waiter = &c.waiter
@@ -79,6 +85,29 @@ func (c *waitingCall) acquire() (*Lock, *lease.Failure) {
 		return l.settleTie(c.ctx, q, final, q.since)
 	}
 	return nil, final.After(l.nodes.Now().Since(q.since))
+}
+
+// explainWait adds to the error of a call that has waited in vain what may help. A longer wait is advised only if it can.
+func (c *waitingCall) explainWait(e *QuorumError, f *lease.Failure) {
+	l, q := c.locker, &c.request
+	e.waited = true
+	isHeld := errors.Is(e, ErrHeld)
+	holder := c.waiter.Holder(f)
+	start, isOwn := l.leases.HeldSince(holder)
+	switch {
+	case isHeld && l.isInsideReader(c.ctx, q):
+		e.cure = "this call runs inside a reader of the key, which cannot become a writer; make the outer call a writer"
+	case isHeld && isOwn && start.Over(q.since) && q.permits == 1:
+		e.class, e.owner = ErrHeld, fmt.Sprintf("this process, with a lock that is %v old", clock.Rounded(l.nodes.Now().Since(start)))
+		e.cure = "a nested call of Do needs Reentrant; otherwise that lock's work is slow, or its Release is missing"
+	case e.cause != nil, e.metData:
+	case e.class == ErrNoQuorum && e.lasts == 0: // a longer wait does not mend a wrong password
+	case q.minHold > 0, wire.IsReleased(holder): // a call that outwaits a hold repeats the work
+	case e.isForeign:
+		e.cure = "if it is a lock, allow more with redlock.Wait"
+	default:
+		e.cure = "allow more with redlock.Wait"
+	}
 }
 
 func (c *waitingCall) Waiting(attempts int, delay time.Duration, gate string) {

@@ -47,7 +47,7 @@ func TestRealServersThatHaveJustStartedGrantLocksAfterAPause(t *testing.T) {
 	}
 	got := runRedlock(t, nodes, "lockenv", "run", "--restart-guard", "strict", "--min-hold", "10m", "report", "--", job)
 	assert.Equal(t, cli.ExitNoQuorum, got.status)
-	assert.Regexp(t, `no quorum for (9|10)m(\d+s)? \(needs 2 of 3 nodes\): .*may have forgotten keys`, got.err)
+	assert.Regexp(t, `no quorum for another (9|10)m(\d+s)? \(needs 2 of 3 nodes\): .*may have forgotten keys`, got.err)
 }
 
 func TestRealServersAPauseIsToldAtOnceAndCtrlCEndsIt(t *testing.T) {

@@ -102,8 +102,12 @@ func (l *Locker) localConflict(job context.Context, key string) error {
 	}
 	r := l.runOf(job)
 	if r != nil && r.lock.Key() == key && r.lock.Err() == nil && l.minHold > 0 && time.Since(r.begun) > l.minHold {
-		return fmt.Errorf("redlockgocron: job %q: %w: its previous run has lasted %v; limit runs with NewLockerWithMaxHold",
-			key, redlock.ErrNotAcquired, time.Since(r.begun).Round(time.Millisecond))
+		limit := "limit runs with NewLockerWithMaxHold"
+		if l.maxHold > 0 {
+			limit = fmt.Sprintf("it may keep the key for %v", l.maxHold)
+		}
+		return fmt.Errorf("redlockgocron: job %q: %w: its previous run has lasted %v; %s",
+			key, redlock.ErrNotAcquired, time.Since(r.begun).Round(time.Millisecond), limit)
 	}
 	return nil
 }

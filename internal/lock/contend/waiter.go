@@ -75,6 +75,7 @@ type Waiter struct {
 	polls      bool           // whether the waiter polled the gate in its latest attempt, instead of relying on a poller
 	trustsGate bool           // true until an attempt goes directly to all nodes, or the gate refuses a poll
 	tiedAt     clock.Instant  // when an attempt last ended in a tie; zero if no attempt has
+	ahead      string         // if the call has ended in a queue, the token that its line was waiting for
 
 	// These fields are for Trace and OnWait (sleep.go).
 	reports    bool           // whether the caller wants to be told why it waits
@@ -126,6 +127,9 @@ func (w *Waiter) Next(failure *lease.Failure) (_ Route, final *lease.Failure) {
 	}
 	final = final.WithCause(w.ended())
 	w.listenAt(lease.NoGate)
+	if w.state == queued {
+		w.ahead = w.advisers.Lines.HolderAhead(&w.caller)
+	}
 	w.advisers.Lines.Quit(&w.caller)
 	return Route{}, final
 }
@@ -164,6 +168,14 @@ func (w *Waiter) Won(isStoredOn func(node int) bool) {
 	if w.request.Shared { // a reader frees its place now, whereas a writer's places have passed to its lock
 		w.advisers.Lines.Quit(&w.caller)
 	}
+}
+
+// Holder returns the token that was in the way of a call which has ended in this failure, or "" if it is not known.
+func (w *Waiter) Holder(final *lease.Failure) string {
+	if w.ahead == "" && final.RefusedAtGate() {
+		return final.Gate.Holder
+	}
+	return w.ahead
 }
 
 // Progress returns the number of attempts so far, and whether the latest followed a wake-up or a wait for a place.

@@ -71,6 +71,9 @@ type Identity struct {
 // RunID returns the latest run_id, or "" if the node has never told one.
 func (n *Identity) RunID() string { return n.runID }
 
+// HasChanged reports whether the node is known to have restarted or failed over, as opposed to being new.
+func (n *Identity) HasChanged() bool { return n.Runs > 1 || n.promoted != (clock.Instant{}) }
+
 // told returns the identity after a reply to INFO that was asked for at sent. The former run is
 // known to have lived at heard.
 func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {

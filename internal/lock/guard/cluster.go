@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -57,6 +58,10 @@ func (s *Settings) allowForRejoin(n *Identity, info Info, sent clock.Instant, lo
 		n.Exposed, n.RestoreBy = clock.Later(n.Exposed, votes), clock.Later(n.RestoreBy, votes)
 	}
 }
+
+// isCluster reports whether the node's run is that of a whole Cluster. The node's name is then only the address of one of
+// its servers, which may have had no part in a restart.
+func (n *Identity) isCluster() bool { return strings.Contains(n.runID, wire.PrimaryRun("", "")) }
 
 // endsFirstContact reports whether s differs from a Cluster's first INFO only by primaries that were running then, but answered
 // too late. That changes the Cluster's combined run_id without a failover, so the uptime still gives the node's age.

@@ -103,6 +103,10 @@ func (g *Guard) Withheld(node int, r Request, now clock.Instant) error {
 	}
 	text := "started %v ago and may have forgotten keys; its vote counts in %v"
 	switch {
+	case n.isCluster() && n.Runs > 1:
+		text = "a primary of this Cluster restarted or failed over %v ago, vote withheld for %v"
+	case n.isCluster():
+		text = "a primary of this Cluster " + text
 	case n.Replaced:
 		text = "restarted or failed over %v ago, vote withheld for %v"
 	case n.Runs > 1:

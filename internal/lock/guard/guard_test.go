@@ -107,6 +107,15 @@ func TestTheWindowIsCountedFromTheLatestPossibleStart(t *testing.T) {
 	require.NoError(t, g.Withheld(2, Request{TTL: 3 * time.Second}, now), "unknown")
 }
 
+func TestAClusterBlamesOneOfItsPrimariesAndNotItsAddress(t *testing.T) {
+	now := after(time.Hour)
+	g := newGuard(1, now)
+	for _, run := range []string{"a=1,b=2", "a=1,c=3"} {
+		g.Met(0, young(run), now, now)
+		require.ErrorContains(t, g.Withheld(0, Request{TTL: time.Minute}, now), "a primary of this Cluster ")
+	}
+}
+
 func TestARestartIsOfOneNodeAlone(t *testing.T) {
 	now := after(time.Hour)
 	g := newGuard(3, now)

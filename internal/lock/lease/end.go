@@ -24,13 +24,31 @@ func (l *Lease) checkTime(now clock.Instant) {
 		l.endByClose()
 		return
 	}
-	why := "its validity ran out"
+	l.end(dropped, &endError{lease: l, class: ErrLost, why: l.whyExpired(now), renewal: l.renewal.err})
+}
+
+// longStall is how late the timer of a lease must be to show that the process has not been running.
+const longStall = time.Second
+
+// whyExpired says why the validity was not extended, as far as the lease can tell.
+func (l *Lease) whyExpired(now clock.Instant) string {
+	const ranOut = "its validity ran out"
 	// A lease that reaches MaxHold ends a little early: by the drift, and by the rounding of its TTL to milliseconds.
 	slack := l.table.cfg.Drift.Margin(min(l.longest, l.maxHold)) + time.Millisecond
-	if l.maxHold > 0 && l.maxHoldEnd().Since(l.until) <= slack {
-		why = fmt.Sprintf("its MaxHold of %v is over", l.maxHold)
+	missedRenewal := l.renewal.isPlanned() && now.Since(l.renewal.next) > l.ttl/3
+	switch {
+	case l.maxHold > 0 && l.maxHoldEnd().Since(l.until) <= slack:
+		return fmt.Sprintf("its MaxHold of %v is over", l.maxHold)
+	case missedRenewal || now.Since(l.until) > longStall:
+		return ranOut + " while this process was paused or overloaded"
+	case l.renewal.err != nil || l.renewal.running: // the nodes have not confirmed a renewal
+		return ranOut
+	case l.renewal.queued:
+		return ranOut + " while its renewal was queued behind those of other locks"
+	case !l.renewal.auto:
+		return ranOut + ", because it was not renewed in time"
 	}
-	l.end(dropped, &endError{lease: l, class: ErrLost, why: why, renewal: l.renewal.err})
+	return ranOut
 }
 
 func (l *Lease) maxHoldEnd() clock.Instant { return l.start.Add(l.maxHold) }

@@ -118,6 +118,18 @@ func (t *Table) Len() int {
 	return max(0, n-int(t.kept.Load()))
 }
 
+// HeldSince returns the start of the held lease that has this token. ok is false if there is none, or if handles may
+// share the token.
+func (t *Table) HeldSince(token string) (start clock.Instant, ok bool) {
+	t.mu.Lock()
+	l := t.leases[token]
+	t.mu.Unlock()
+	if l == nil || l.Validity() == 0 {
+		return start, false
+	}
+	return l.start, true
+}
+
 // All returns the leases that are held or within MinHold, ordered by Until.
 func (t *Table) All() []*Lease {
 	type dated struct {

@@ -196,6 +196,21 @@ func (s *Lines) Quit(c *Caller) {
 	c.Places = nil
 }
 
+// HolderAhead returns the token for which a queued caller waits: that of the lock at the head of its line, or else the one
+// that the caller at the head has met at the gate. It returns "" if the key has permits.
+func (s *Lines) HolderAhead(c *Caller) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c.permits > 1 {
+		return ""
+	}
+	ln := c.queued
+	if ln == nil { // the caller at the head has just given up, and left its place to c
+		ln = c.List.line
+	}
+	return cmp.Or(ln.places[0].token, ln.holder)
+}
+
 // Hold gives a caller's places to the lock that it has acquired.
 func (s *Lines) Hold(places []*Place, token string, permit int) {
 	s.mu.Lock()

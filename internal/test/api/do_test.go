@@ -247,7 +247,7 @@ func TestDoRunsUnderTheLockAndReleases(t *testing.T) {
 	})
 }
 
-func TestDoReturnsTheErrorOfItsFunctionFirst(t *testing.T) {
+func TestDoReturnsTheErrorOfItsFunctionEvenAfterALoss(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.Open()
 		business := errors.New("out of stock")
@@ -262,7 +262,7 @@ func TestDoReturnsTheErrorOfItsFunctionFirst(t *testing.T) {
 		})
 		require.ErrorIs(t, err, business)
 		require.ErrorIs(t, err, redlock.ErrLost)
-		require.Regexp(t, "^out of stock", err.Error())
+		require.Regexp(t, "^redlock: .*lock lost.*; the function returned: out of stock$", err.Error())
 	})
 }
 

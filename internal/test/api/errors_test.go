@@ -131,9 +131,13 @@ func TestAWaiterIsToldWhoHoldsTheKeyButNotItsToken(t *testing.T) {
 			f.Store("forged", wire.NewToken("two\nlines"), time.Minute)
 		}
 		l := w.Open()
-		for key, holder := range map[string]string{"orders": "web1:4711", "foreign": "another caller", "forged": "another caller"} {
+		for key, holder := range map[string]string{
+			"orders":  "web1:4711" + waitedInVain,
+			"forged":  `"two\nlines"` + waitedInVain,
+			"foreign": "another library's lock, or by data such as a cached record; waited 750ms (if it is a lock, allow more with redlock.Wait)",
+		} {
 			_, err := l.Acquire(t.Context(), key, time.Minute)
-			require.EqualError(t, err, fmt.Sprintf("redlock: acquire %q: the key is held by %s", key, holder)+waitedInVain)
+			require.EqualError(t, err, fmt.Sprintf("redlock: acquire %q: the key is held by %s", key, holder))
 		}
 	})
 }

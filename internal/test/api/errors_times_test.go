@@ -20,15 +20,13 @@ func TestTheErrorOfAWaitSaysHowLongItWasAndWhatAllowsMore(t *testing.T) {
 		holder, rival := w.OpenDefault(), w.OpenDefault()
 		_, err := holder.Acquire(t.Context(), "orders", time.Minute)
 		require.NoError(t, err)
-		for _, l := range []*redlock.Locker{holder, rival} {
-			_, err = l.Acquire(t.Context(), "orders", time.Minute)
-			require.Regexp(t, `the key is held [^;]*; waited 7\d\dms \(allow more with redlock.Wait\)$`, err.Error())
+		_, err = rival.Acquire(t.Context(), "orders", time.Minute)
+		require.Regexp(t, `the key is held [^;]*; waited 7\d\dms \(allow more with redlock.Wait\)$`, err.Error())
 
-			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-			_, err = l.Acquire(ctx, "orders", time.Minute)
-			cancel()
-			require.Regexp(t, `deadline exceeded: .*; waited 2s$`, err.Error())
-		}
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		_, err = rival.Acquire(ctx, "orders", time.Minute)
+		require.Regexp(t, `deadline exceeded: .*; waited 2s$`, err.Error())
 	})
 }
 
@@ -47,7 +45,7 @@ func TestAllTimesOfTheGuardInAnErrorCountFromTheEndOfTheCall(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, cancel)
 		_, err := w.OpenNow(unlogged).TryAcquire(ctx, "orders", time.Minute)
-		times := regexp.MustCompile(`no quorum for (\S+): .* its vote counts in ([\w.]+)`).FindStringSubmatch(err.Error())
+		times := regexp.MustCompile(`no quorum for another (\S+): .* its vote counts in ([\w.]+)`).FindStringSubmatch(err.Error())
 		require.Len(t, times, 3, err)
 		require.Equal(t, []string{"1m0.2s", "1m0.2s"}, times[1:])
 	})

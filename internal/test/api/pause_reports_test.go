@@ -155,7 +155,7 @@ func TestAnErrorInAPauseGivesTheAdviceThatFits(t *testing.T) {
 	const (
 		ends     = `\(this pause of the restart guard ends by itself`
 		forTests = ends + `; only in tests, avoid this with redlock\.WithRestartGuard\(redlock\.GuardOff\)\)$`
-		brief    = ends + `; GuardBrief shortens it to 2s, but then a holder that is paused or cut off can get a rival\)$`
+		brief    = ends + `; GuardBrief shortens it to 2s, but can admit a second holder while the first is paused or cut off\)$`
 	)
 	restart := func(w *world.World) { w.Each((*world.Node).RestartEmpty) }
 	for name, c := range map[string]struct {
@@ -165,9 +165,9 @@ func TestAnErrorInAPauseGivesTheAdviceThatFits(t *testing.T) {
 		prepare func(w *world.World)
 		want    string
 	}{
-		"a new server":          {1, redlock.GuardAuto, time.Second, nil, `no quorum for 1m41s: .*` + forTests},
+		"a new server":          {1, redlock.GuardAuto, time.Second, nil, `no quorum for another 1m41s: .*` + forTests},
 		"three new servers":     {3, redlock.GuardAuto, time.Second, nil, forTests},
-		"a restarted server":    {1, redlock.GuardAuto, time.Second, restart, `no quorum for 1m41s: .*` + brief},
+		"a restarted server":    {1, redlock.GuardAuto, time.Second, restart, `no quorum for another 1m41s: .*` + brief},
 		"three restarted nodes": {3, redlock.GuardAuto, time.Second, restart, ends + `\)$`},
 		"the last second":       {1, redlock.GuardAuto, 101 * time.Second, restart, ends + `\)$`},
 		"GuardStrict":           {1, redlock.GuardStrict, time.Second, nil, ends + `\)$`},

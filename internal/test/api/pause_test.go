@@ -273,7 +273,7 @@ func TestAWaitingCallFollowsTheNewsOfItsNodes(t *testing.T) {
 	}{
 		"an old node comes up":    {comeUp(time.Hour), 5 * s, 7 * s, ""},
 		"a younger node comes up": {comeUp(0), pauseLength, pauseLength + s/10, ""},
-		"the young node restarts": {func(w *world.World) { w.Nodes[1].RestartEmpty() }, 5 * s, 6 * s, "no quorum for 20"},
+		"the young node restarts": {func(w *world.World) { w.Nodes[1].RestartEmpty() }, 5 * s, 6 * s, "no quorum for another 20"},
 		"the old node restarts":   {func(w *world.World) { w.Nodes[0].RestartEmpty() }, 5 * s, 6 * s, "restarted"},
 		"the young node stops":    {func(w *world.World) { w.Nodes[1].Stop() }, pauseLength, pauseLength + s, "refused"},
 		"the young node is out of reach for a while": {func(w *world.World) {

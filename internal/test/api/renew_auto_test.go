@@ -106,7 +106,7 @@ func TestAutoRenewEndsAtOnceWhenAQuorumHasAnotherToken(t *testing.T) {
 			require.NoError(t, f.Server().Set("orders", "someone"))
 		}
 		<-k.Done()
-		require.InDelta(t, 4.5, time.Since(begin).Seconds(), 0.56, "at the first renewal")
+		require.InDelta(t, 4.1, time.Since(begin).Seconds(), 0.47, "at the first renewal, after 0.4 to 0.5 of a validity of 9.1 s")
 		require.ErrorIs(t, k.Err(), redlock.ErrLost)
 		var q *redlock.QuorumError
 		require.ErrorAs(t, k.Err(), &q)

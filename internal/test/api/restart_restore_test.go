@@ -85,7 +85,7 @@ func TestRollingRestartCostsNoLockAndTellsWhenFreeKeysAreGranted(t *testing.T) {
 				l := w.Open(redlock.WithRestartGuard(redlock.GuardStrict)) // or its calls would wait
 				_, err := l.TryAcquire(t.Context(), "free", time.Minute)
 				var text string
-				_, scanned := fmt.Sscanf(err.Error(), `redlock: acquire "free": no quorum for %s`, &text)
+				_, scanned := fmt.Sscanf(err.Error(), `redlock: acquire "free": no quorum for another %s`, &text)
 				require.NoError(t, scanned, err)
 				wait, err := time.ParseDuration(strings.TrimSuffix(text, ":"))
 				require.NoError(t, err)

@@ -178,7 +178,8 @@ func TestNoNodeIsAskedForSeveralKeysWhileOneOfThemIsHeldInTheProcess(t *testing.
 		k, err := l.Acquire(t.Context(), "b", time.Minute)
 		require.NoError(t, err)
 		_, err = l.AcquireAll(t.Context(), []string{"a", "b"}, time.Minute)
-		require.EqualError(t, err, `redlock: acquire "a", "b": the key is held or awaited by this process`+waitedInVain)
+		require.EqualError(t, err, `redlock: acquire "a", "b": the key is held by this process, `+
+			"with a lock that is 750ms old; waited 750ms"+ownLockAdvice)
 		require.Equal(t, uint64(1), l.Stats().Attempts)
 		next := w.StartAcquireAll(t.Context(), l, "a", "b")
 		time.Sleep(time.Second)

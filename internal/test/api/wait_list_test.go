@@ -525,7 +525,8 @@ func TestWhoGivesUpInTheLocalQueueIsToldSo(t *testing.T) {
 		require.Equal(t, 750*time.Millisecond, time.Since(begin))
 		require.ErrorIs(t, err, redlock.ErrHeld)
 		require.ErrorIs(t, err, redlock.ErrNotAcquired)
-		require.EqualError(t, err, `redlock: acquire "orders": the key is held or awaited by this process`+waitedInVain)
+		require.EqualError(t, err, `redlock: acquire "orders": the key is held by this process, `+
+			"with a lock that is 750ms old; waited 750ms"+ownLockAdvice)
 
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()

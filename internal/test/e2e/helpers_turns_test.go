@@ -74,7 +74,7 @@ func startWaiter(t *testing.T, open opener, admins []*redis.Client, key string, 
 // isRefusedPastGate relies on the gate being the only node that names the holder.
 func isRefusedPastGate(err error) bool {
 	votes, ok := errors.AsType[*redlock.QuorumError](err)
-	return ok && len(votes.Nodes) > 1 && strings.HasSuffix(err.Error(), "held by another caller")
+	return ok && len(votes.Nodes) > 1 && strings.HasSuffix(err.Error(), "the key is held")
 }
 
 // awaitWakeUp waits for the effect of a wake-up. It gives up well before 30 s, when the list expires and every waiter

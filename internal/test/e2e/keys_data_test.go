@@ -30,5 +30,5 @@ func TestErrorsAdviseAPrefixIfTheKeyMayHoldData(t *testing.T) {
 		}
 	}
 	_, err := l.Acquire(ctx, "foreign lock", time.Minute)
-	require.Regexp(t, "held by another caller.*allow more", err.Error())
+	require.Regexp(t, "another library's lock, or by data .*if it is a lock, allow more", err.Error())
 }

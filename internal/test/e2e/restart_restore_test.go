@@ -164,7 +164,7 @@ func rollingRestart(t *testing.T, nodes int, gap time.Duration) {
 	_, err := l.TryAcquire(t.Context(), "free", ttl)
 	require.ErrorIs(t, err, redlock.ErrNoQuorum)
 	t.Log(err)
-	match := regexp.MustCompile(`no quorum for ([^\s:]+)`).FindStringSubmatch(err.Error())
+	match := regexp.MustCompile(`no quorum for another ([^\s:]+)`).FindStringSubmatch(err.Error())
 	require.NotNil(t, match, "the error does not say when the key can be had")
 	promised, err := time.ParseDuration(match[1])
 	require.NoError(t, err)
