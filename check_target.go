@@ -52,7 +52,7 @@ func (t checkTarget) await(ctx context.Context, answered <-chan check.Answer) ch
 	return check.Answer{Err: t.node.LookUps.Explain(wire.NoAnswerWithin(t.node.Timeout)), Heard: t.set.Now()}
 }
 
-func (t checkTarget) Connect(ctx context.Context, n int) (infos []string, subscribe error) {
+func (t checkTarget) Connect(ctx context.Context, n int) (infos []string, connect, subscribe error) {
 	return t.node.Listener.Sample(ctx, n)
 }
 

@@ -51,8 +51,9 @@ type Node interface {
 // connector is a Node that can open further connections.
 type connector interface {
 	// Connect opens n connections and one subscription, and closes them again. It returns the replies
-	// to INFO server that came in time, and the error if the subscription was refused.
-	Connect(ctx context.Context, n int) (infos []string, subscribe error)
+	// to INFO server that came in time, the reason if no connection can be made, and otherwise the error
+	// if the subscription was refused.
+	Connect(ctx context.Context, n int) (infos []string, connect, subscribe error)
 }
 
 // clustered is a Node that may consist of several servers.
@@ -118,7 +119,7 @@ func examine(ctx context.Context, n Node, s *Settings) facts {
 	trying.Wait()
 	c.sentinels = trials
 	if c.lacksSentinel() {
-		c.subscribe = nil // it has failed like every new connection
+		c.newConnection, c.subscribe = nil, nil // the finding sentinel-failed tells why they have failed
 	}
 	c.seen = n.Suspicions()
 	c.LastGate = c.seen.LastGate
@@ -302,19 +303,19 @@ func (c *checkup) tryBeside(key string) (hear func() error) {
 	}
 }
 
-// connect finds out whether new connections reach the same server, and whether they may subscribe.
+// connect finds out whether new connections succeed, reach the same server, and may subscribe.
 // It does not take the last connections of a crowded server.
 func (c *checkup) connect() error {
 	n, ok := c.Node.(connector)
 	if !ok || c.isCrowded(newConnections+1) {
 		return nil
 	}
-	infos, subscribe := n.Connect(c.ctx, newConnections)
+	infos, connect, subscribe := n.Connect(c.ctx, newConnections)
 	ids := map[string]bool{c.run(): true}
 	for _, text := range infos {
 		ids[wire.RunOf(text)] = true
 	}
 	delete(ids, "")
-	c.servers, c.subscribe = len(ids), subscribe
+	c.servers, c.newConnection, c.subscribe = len(ids), connect, subscribe
 	return nil
 }

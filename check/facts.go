@@ -29,10 +29,12 @@ type facts struct {
 	redisVersion     string // of the compatible Redis, as the node says; "" if unknown
 	processID        string
 	cluster          bool
-	wholeCluster     bool // it is reached through a client that knows all its primaries
-	loading          bool // its data, according to INFO
-	pausesFsync      bool // while it saves in the background
-	servers          int  // how many run_ids were seen behind the address
+	wholeCluster     bool  // it is reached through a client that knows all its primaries
+	loading          bool  // its data, according to INFO
+	pausesFsync      bool  // while it saves in the background
+	servers          int   // how many run_ids were seen behind the address
+	usedMemory       int64 // the bytes that count towards maxmemory; negative if unknown
+	newConnection    error // why no new connection can be made, although the Locker's own works
 	seen             Suspicions
 	sentinels        []transport.SentinelTrial // one for each Sentinel in its URL
 
@@ -83,6 +85,7 @@ func factsOf(text string, config map[string]string) facts {
 	f.Persistence = persistence(info("aof_enabled"), config["appendonly"], config["appendfsync"])
 	f.Eviction = cmp.Or(info("maxmemory_policy"), config["maxmemory-policy"], unknown)
 	f.MaxMemory = number(cmp.Or(info("maxmemory"), config["maxmemory"]))
+	f.usedMemory = number(info("used_memory")) - max(0, number(info("mem_not_counted_for_evict")))
 	f.Connections = count(info("connected_clients"))
 	f.MaxConnections = count(cmp.Or(info("maxclients"), config["maxclients"]))
 	f.Replicas = count(info("connected_slaves"))

@@ -29,6 +29,7 @@ var rules = []struct {
 	each  func(s *survey, f *facts) remark
 }{
 	{code: "unreachable", each: (*survey).unreachable},
+	{code: "new-connections-fail", each: (*survey).newConnectionsFail},
 	{code: "duplicate-server", each: (*survey).duplicateServer},
 	{code: "several-servers", each: (*survey).severalServers},
 	{code: "even-nodes", whole: (*survey).evenNodes},
@@ -46,6 +47,7 @@ var rules = []struct {
 	{code: "old-version", each: (*survey).oldVersion},
 	{code: "unisolated-scripts", each: (*survey).unisolatedScripts},
 	{code: "eviction", each: (*survey).eviction},
+	{code: "memory-limit", each: (*survey).memoryLimit},
 	{code: "connections-limit", each: (*survey).connectionsLimit},
 	{code: "uptime-limit", each: (*survey).uptimeLimit},
 

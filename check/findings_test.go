@@ -73,6 +73,10 @@ func uptimes(edition string, d ...time.Duration) func(*survey) {
 	return onAll(func(i int, f *facts) { f.edition, f.Uptime = edition, d[i] })
 }
 
+func memory(info string, most int64, policy string) func(*survey) {
+	return onNode(0, func(f *facts) { f.usedMemory, f.MaxMemory, f.Eviction = factsOf(info, nil).usedMemory, most, policy })
+}
+
 func roundTrips(millis ...float64) func(*survey) {
 	return func(s *survey) {
 		s.NodeTimeout = time.Second
@@ -104,6 +108,18 @@ var findingCases = map[string][]findingCase{
 			}
 		}), want: []string{"critical unreachable 1", "critical unreachable 2"}},
 		{name: "none"},
+	},
+	"new-connections-fail": {
+		{name: "all", spoil: onNode(1, func(f *facts) { f.newConnection = errors.New("refused") }), want: []string{"critical new-connections-fail 1"}},
+		{name: "none"},
+	},
+	"memory-limit": {
+		{name: "at 80 %", spoil: memory("used_memory:800", 1000, "noeviction"), want: []string{"warning memory-limit 0"}},
+		{name: "below", spoil: memory("used_memory:799", 1000, "noeviction")},
+		{name: "buffers that do not count", spoil: memory("used_memory:900\nmem_not_counted_for_evict:101", 1000, "noeviction")},
+		{name: "no limit", spoil: memory("used_memory:800", 0, "noeviction")},
+		{name: "use unknown", spoil: memory("", 1, "noeviction")},
+		{name: "a cache", spoil: memory("used_memory:1000", 1000, "allkeys-lru"), want: []string{"critical eviction 0"}},
 	},
 	"duplicate-server": {
 		{name: "twice", spoil: onNode(2, func(f *facts) { f.RunID = "run0" }), want: []string{"critical duplicate-server 2"}},
@@ -452,7 +468,9 @@ func TestTextsNameWhatIsBesideTheNode(t *testing.T) {
 		{"no-key-permission", 3, onNode(0, func(f *facts) { f.set = replied("ERR unknown command 'set'") }), "lacks SET, or has renamed it (ERR"},
 		{"no-permission-beside", 3, func(s *survey) { s.Prefix, s.nodes[0].setReservation = "{app}:", replied(noKey) }, "allow keys like ~{app}:*:redlock-permit-0:redlock-waiters"},
 		{"no-permission-beside", 3, onNode(0, func(f *facts) { f.time = replied("ERR unknown command 'time'") }), "lacks TIME, or has renamed it"},
-		{"probe-failed", 3, onNode(0, func(f *facts) { f.set = replied("OOM command not allowed") }), "SET ended with: OOM command not allowed (the node is out of memory)"},
+		{"probe-failed", 3, onNode(0, func(f *facts) { f.set = replied("OOM command not allowed") }), "SET ended with: OOM command not allowed (the node is out of memory: " + wire.MakeRoom + ")"},
+		{"memory-limit", 3, memory("used_memory:860", 1000, "noeviction"), "86 % of its maxmemory of 1000 bytes"},
+		{"connections-limit", 3, onNode(0, func(f *facts) { f.Connections, f.MaxConnections = 95, 100 }), "leaked connections"},
 
 		{"restarted-recently", 3, onNode(0, func(f *facts) { f.Uptime = 7 * time.Second }), "was started 7s ago: it has no vote"},
 		{"restarted-recently", 3, onNode(0, func(f *facts) { f.seen.Restarted = 7 * time.Second }), "restarted 7s ago, while this process ran: it has no vote"},
@@ -473,6 +491,22 @@ func TestTextsNameWhatIsBesideTheNode(t *testing.T) {
 			c.spoil(s)
 		}
 		require.Contains(t, textOf(t, s, c.code), c.want)
+	}
+}
+
+func TestRightsAreAdvisedOnlyAfterADenial(t *testing.T) {
+	for code, fail := range map[string]func(f *facts, err error){
+		"no-publish-permission": func(f *facts, err error) { f.subscribe = err },
+		"no-shared-locks":       func(f *facts, err error) { f.turns = err },
+		"no-run-id":             func(f *facts, err error) { f.RunID, f.info = unknown, err },
+		"vote-withheld":         func(f *facts, err error) { f.seen.Silent, f.info = true, err },
+	} {
+		s := soundSurvey(3)
+		fail(&s.nodes[0], replied(noRun))
+		require.Contains(t, textOf(t, s, code), "; allow ")
+		fail(&s.nodes[0], replied("BUSY Redis is busy running a script"))
+		require.NotEmpty(t, textOf(t, s, code))
+		require.NotContains(t, textOf(t, s, code), "allow ")
 	}
 }
 

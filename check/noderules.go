@@ -28,6 +28,14 @@ func (s *survey) unreachable(f *facts) remark {
 	return critical("%v; there is no quorum: no locks can be acquired until more nodes are back", f.whyUnreachable())
 }
 
+func (s *survey) newConnectionsFail(f *facts) remark {
+	if f.newConnection == nil {
+		return remark{}
+	}
+	return critical("new connections fail, so a process that starts or reconnects cannot use this node: %s",
+		cleanError(f.newConnection))
+}
+
 func (s *survey) duplicateServer(f *facts) remark {
 	same := s.others(f, func(other *facts) bool { return other.run() == f.run() && f.run() != "" })
 	if len(same) == 0 || s.isFirst(f, same) {
@@ -181,6 +189,19 @@ func (s *survey) eviction(f *facts) remark {
 	return warning("maxmemory-policy %s can evict lock keys before they expire if a maxmemory is set: %s", f.Eviction, advice)
 }
 
+// memoryLimit leaves out servers that evict, because a cache is always full. The rule eviction judges those.
+func (s *survey) memoryLimit(f *facts) remark {
+	if f.Eviction != "noeviction" || f.MaxMemory <= 0 {
+		return remark{}
+	}
+	percent := 100 * float64(f.usedMemory) / float64(f.MaxMemory)
+	if percent < 80 {
+		return remark{}
+	}
+	return warning("%.0f %% of its maxmemory of %d bytes is in use, and a full node refuses all new locks: %s",
+		percent, f.MaxMemory, wire.MakeRoom)
+}
+
 // developer reports whether a node runs an edition with special limits.
 func (f *facts) developer() bool { return f.edition == "Memurai Developer" }
 
@@ -193,8 +214,7 @@ func (s *survey) connectionsLimit(f *facts) remark {
 	switch {
 	case f.isCrowded(0):
 		return warning("%d of at most %d clients are connected: further ones are refused, "+
-			"and lose this node's vote; raise maxclients, "+
-			"or find out who is connected", f.Connections, f.MaxConnections)
+			"and lose this node's vote; %s", f.Connections, f.MaxConnections, wire.FreeConnections)
 	case f.developer():
 		return info("this edition stops after 10 days, so restart it every week. " +
 			"It accepts clients from at most 10 addresses; an eleventh machine is refused")

@@ -90,11 +90,11 @@ func (s *survey) noSharedLocks(f *facts) remark {
 			wire.ReaderCommands, wire.ReadersName("key"))
 	case f.reader != nil:
 		return info("shared locks do not work there: a reader's command ended with: %s; %s",
-			clean(f.reader.Error()), otherwise)
+			cleanError(f.reader), otherwise)
 	case f.turns != nil:
-		return info("shared locks work there, but readers may keep a waiting writer out (%s); "+
-			"allow ZRANGE and ZSCORE on %s, and PEXPIRE on %s",
-			replyText(f.turns), wire.ListName("key"), wire.ReservationName("key", 0))
+		advice := "; allow ZRANGE and ZSCORE on " + wire.ListName("key") + ", and PEXPIRE on " + wire.ReservationName("key", 0)
+		return info("shared locks work there, but readers may keep a waiting writer out (%s)%s",
+			replyText(f.turns), ifDenied(f.turns, advice))
 	}
 	return remark{}
 }

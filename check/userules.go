@@ -57,7 +57,7 @@ func (s *survey) noScriptPermission(f *facts) remark {
 		return remark{}
 	}
 	if why := f.unfit(); why != nil {
-		return critical("%s", clean(why.Error()))
+		return critical("%s", cleanError(why))
 	}
 	for _, step := range []struct {
 		what string
@@ -156,7 +156,7 @@ func (f *facts) noArrivalTimes() string {
 
 func (s *survey) noPublishPermission(f *facts) remark {
 	if f.waking != nil && f.publish == nil && f.set == nil && denialIn(f.waiters) != keyDenied {
-		return warning("waiting callers cannot be woken there, so they poll: %s", clean(f.waking.Error()))
+		return warning("waiting callers cannot be woken there, so they poll: %s", cleanError(f.waking))
 	}
 	command, err := "PUBLISH", f.publish
 	if err == nil {
@@ -165,8 +165,16 @@ func (s *survey) noPublishPermission(f *facts) remark {
 	if err == nil || f.sameAnswer() != "" || answered(err, "OOM") { // a full Redis 8.8 refuses SUBSCRIBE too
 		return remark{}
 	}
-	return warning("waiting callers cannot be woken there (%s: %s), so they poll; "+
-		"allow PUBLISH and SUBSCRIBE on the channels redlock/*", command, replyText(err))
+	return warning("waiting callers cannot be woken there (%s: %s), so they poll%s", command, replyText(err),
+		ifDenied(err, "; allow PUBLISH and SUBSCRIBE on the channels redlock/*"))
+}
+
+// ifDenied returns advice about rights if err says that a right or a command is missing, and otherwise "".
+func ifDenied(err error, advice string) string {
+	if denialIn(err) == allowed {
+		return ""
+	}
+	return advice
 }
 
 // probeFailed is about failures that no other rule explains.
@@ -175,7 +183,7 @@ func (s *survey) probeFailed(f *facts) remark {
 		return remark{}
 	}
 	if same := f.sameAnswer(); same != "" {
-		return critical("no locks can be acquired there now: every command ended with: %s", clean(f.set.Error()))
+		return critical("no locks can be acquired there now: every command ended with: %s", cleanError(f.set))
 	}
 	for _, step := range []struct {
 		what string
@@ -189,7 +197,7 @@ func (s *survey) probeFailed(f *facts) remark {
 		case f.set != nil && (step.err == errMissing || step.err == errHealed): // as it must be
 		case f.set == nil && f.expiry.isBroken(s.Allowance):
 		default:
-			return critical("no locks can be acquired there now: %s ended with: %s", step.what, clean(step.err.Error()))
+			return critical("no locks can be acquired there now: %s ended with: %s", step.what, cleanError(step.err))
 		}
 	}
 	return remark{}
@@ -225,7 +233,7 @@ func (s *survey) noRunID(f *facts) remark {
 	advice := "use a server that reports one in INFO, such as Redis, Valkey or Memurai"
 	switch {
 	case f.info != nil:
-		advice = "allow INFO"
+		advice = cmp.Or(ifDenied(f.info, "allow INFO"), "INFO ended with: "+cleanError(f.info))
 	case f.RunID != unknown:
 		advice = clean(f.seen.Unguarded)
 	}
@@ -275,8 +283,8 @@ func (s *survey) voteWithheld(f *facts) remark {
 	case f.seen.Barred != "":
 		return critical("%s", oneLine(f.seen.Barred, 1000))
 	case f.seen.Silent && !s.GuardOff:
-		return critical("told its run_id before but does not any more, so it may have restarted: " +
-			"it has no vote until it tells it again; allow INFO")
+		return critical("told its run_id before but does not any more, so it may have restarted: "+
+			"it has no vote until it tells it again%s", ifDenied(f.info, "; allow INFO"))
 	case f.seen.RanAhead >= 0 && f.seen.RanAhead < max(youngAge, s.MaxTTL):
 		return warning("its clock ran ahead %v ago, so keys may have expired early: "+
 			"it keeps its vote; correct its clock (chrony: maxslewrate 1000), "+

@@ -286,3 +286,16 @@ func TestGaugesShowWhatWouldGoUnnoticed(t *testing.T) {
 		}, time.Minute, time.Millisecond)
 	}
 }
+
+func TestAnyAddressMakesAValidLabel(t *testing.T) {
+	dir := "/nonexistent/password-reset/"
+	l, err := redlock.Open([]string{"unix://" + dir + "caf%E9", "unix://" + dir + "caf%E8", "unix://" + dir + "a%0Ab"})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = l.Close() })
+	c := New()
+	c.Watch(l)
+	require.Error(t, l.Ping(t.Context()))
+	for _, name := range []string{"caf\xe9", "caf\xe8", "a\nb"} {
+		require.Contains(t, sums(t, c), fmt.Sprintf("node_up %q", dir+name))
+	}
+}

@@ -54,13 +54,14 @@ func FromURLs(urls []string, timeout, urgent time.Duration, secure *tls.Config, 
 		if secrets != nil {
 			n.Secrets = secrets[i]
 		}
+		name := address.Name(n.Addr)
 		if n.IsCluster() {
 			n.UrgentTimeout = urgent
 			n.LookUps = new(lookup.Watcher)
-			endpoints[i] = Endpoint{Name: n.Addr, LastGate: n.LastGate, Client: n.NewClient(), ownsClient: true, lookUps: n.LookUps}
+			endpoints[i] = Endpoint{Name: name, LastGate: n.LastGate, Client: n.NewClient(), ownsClient: true, lookUps: n.LookUps}
 		} else {
 			settings, sentinels := n.Settings()
-			endpoints[i] = Endpoint{Name: n.Addr, LastGate: n.LastGate, Settings: settings, sentinels: sentinels}
+			endpoints[i] = Endpoint{Name: name, LastGate: n.LastGate, Settings: settings, sentinels: sentinels}
 		}
 	}
 	return endpoints, nil

@@ -60,18 +60,41 @@ const (
 	CheckSentinelPassword = "check the Sentinels' user and password, which stand before the host"
 	DropSentinelPassword  = "remove the one before the host, and give the primary's as &password="
 
-	TrustCertificate = "trust its authority with RootCAs in WithTLS or in your client's TLSConfig; " +
-		"skip_verify=true in a URL accepts any certificate"
+	TrustCertificate  = "trust its authority with RootCAs in WithTLS or in your client's TLSConfig"
+	ReloadCertificate = "restart this process, or load it with GetClientCertificate in the tls.Config"
 )
+
+// MakeRoom is the advice for a node that is full or nearly full.
+const MakeRoom = "raise maxmemory, and see whether fences, keys kept by MinHold or other data fill it; " +
+	"do not flush it, because that frees held locks"
+
+// FreeConnections is the advice for a node that has reached maxclients, or nearly.
+const FreeConnections = "look in CLIENT LIST for leaked connections, as from Lockers that are never closed, or raise maxclients"
+
+const isReplica = "this node is a replica: give the address of its primary, unless a failover is under way"
+
+// certificateAdvice goes by the text of an error, because the error of a Sentinel or of a Cluster's primary has lost its type.
+var certificateAdvice = []struct {
+	cause *regexp.Regexp
+	text  string
+}{
+	{regexp.MustCompile(`x509: certificate signed by unknown authority`), TrustCertificate},
+	{regexp.MustCompile(`x509: certificate has expired .* is after`), "the server's certificate or its authority has expired, " +
+		"unless this machine's clock is wrong: renew it, and load it there with CONFIG SET tls-cert-file"},
+	{regexp.MustCompile(`x509: certificate has expired .* is before`),
+		"the server's certificate or its authority is not valid yet: check this machine's clock"},
+	{regexp.MustCompile(`remote error: tls: expired certificate`), "this client's certificate or its authority has expired, " +
+		"unless the server's clock is wrong: renew it, and then " + ReloadCertificate},
+}
 
 // advice says what to do about an error. The start of the error's text decides.
 var advice = []struct{ prefix, text string }{
-	{"READONLY", "this node is a replica: give the address of its primary"},
-	{"MASTERDOWN", "this node is a replica: give the address of its primary"},
+	{"READONLY", isReplica},
+	{"MASTERDOWN", isReplica},
 	{"NOREPLICAS", "the node takes no writes until min-replicas-to-write replicas are connected: check them"},
 	{"CROSSSLOT", "this node is a cluster: give the keys of one lock the same {tag} wherever they are locked, or use independent nodes"},
 	{"CLUSTERDOWN the primary of slot", "check that server, and the network between it and this machine"},
-	{"CLUSTERDOWN", "this node belongs to a cluster that lacks a primary: repair it, or give independent nodes"},
+	{"CLUSTERDOWN", "this node belongs to a cluster that lacks a primary: wait for its failover, repair it, or give independent nodes"},
 	{"TRYAGAIN the key's primary", "as during a failover or CLIENT PAUSE"},
 	{"TRYAGAIN", "the cluster is moving the slot of this key"},
 	{"NOAUTH", "the node wants a password: " + GivePassword},
@@ -90,21 +113,24 @@ var advice = []struct{ prefix, text string }{
 	{"FENCEFULL",
 		"set this machine's clock if it is wrong; or else delete {key}:redlock-fence on all nodes, " +
 			"and the number that the guarded resource has stored"},
-	{"OOM", "the node is out of memory"},
+	{"OOM", "the node is out of memory: " + MakeRoom},
 	{"MISCONF", "the node cannot write to its disk: make room there, or see its log"},
 	{"BUSY ", "another client's script blocks the node"},
 	{"redis: nil", "go-redis has missed a value, for example because the Sentinels do not know the master name, " +
 		"or a Cluster has cluster-preferred-endpoint-type unknown-endpoint, which needs go-redis 9.24"},
 	{"LOADING", "the node is still loading its data"},
-	{"max number of clients", "the node has no room for another connection: raise maxclients"},
+	{"max number of clients", "the node has no room for another connection: " + FreeConnections},
 	{"DENIED", "the node is in protected mode: set a password, and give it to all its clients"},
 }
 
-// Explain adds advice to a node's error. If a deadline of the worker has passed, Explain returns
-// "timed out" without the original error, because the deadline is not the caller's.
+// Explain adds advice to a node's error, and makes its text [Printable]. If a deadline of the worker has passed,
+// Explain returns "timed out" without the original error, because the deadline is not the caller's.
 func Explain(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
 		return errors.New("timed out")
+	}
+	if err != nil && Printable(err.Error()) != err.Error() {
+		err = printableError{err}
 	}
 	if _, told := errors.AsType[*Unfit](err); told {
 		return err
@@ -112,8 +138,11 @@ func Explain(err error) error {
 	if reply, ok := errors.AsType[serverError](err); ok {
 		return Advised(err, reply.Error())
 	}
-	if text := fmt.Sprint(err); strings.Contains(text, "unknown authority") && !strings.Contains(text, TrustCertificate) {
-		return fmt.Errorf("%w (%s)", err, TrustCertificate)
+	text := fmt.Sprint(err)
+	for _, a := range certificateAdvice {
+		if a.cause.MatchString(text) && !strings.Contains(text, a.text) {
+			err = fmt.Errorf("%w (%s)", err, a.text)
+		}
 	}
 	return err
 }
@@ -157,6 +186,9 @@ func Advised(err error, text string) error {
 func adviceFor(cause string) string {
 	if strings.HasPrefix(cause, "NOPERM") && strings.Contains(cause, "to run the 'cluster") {
 		return "the user of a Cluster needs CLUSTER SLOTS: add +cluster|slots to its rights"
+	}
+	if strings.HasPrefix(cause, "NOPERM") && strings.Contains(cause, "to run the 'select'") {
+		return "a database other than 0 needs SELECT: add +select to the user's rights"
 	}
 	if strings.HasPrefix(cause, "MOVED") {
 		var addr string

@@ -3,6 +3,7 @@ package wire
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"net"
 	"os"
 	"syscall"
@@ -27,5 +28,25 @@ func TestCauseSurvivesRedaction(t *testing.T) {
 		nil:                                                                  "",
 	} {
 		require.Equal(t, want, Cause(Explain(Redact(err))), "%v", err)
+	}
+}
+
+func TestNamesDoNotDecideTheCause(t *testing.T) {
+	for text, want := range map[string]string{
+		"dial unix /run/password reset: a/redis.sock: connect: no such file or directory":  "unreachable",
+		"dial unix /run/noperm.sock: i/o timeout":                                          "timeout",
+		"connection broken: read unix @->/run/noauth.sock: read: connection reset by peer": "unreachable",
+		"dial tcp: lookup password-reset on 10.0.0.1:53: no such host":                     "unreachable",
+		"no answer within 1s; the look-up of password-reset has taken 1s":                  "timeout",
+		"primary password-reset:6379: timed out":                                           "timeout",
+		"its primary geoff:6379 is odd":                                                    "other",
+		"the same server as password-reset via a:1, so one of them votes":                  "duplicate",
+		"x509: certificate is valid for password-reset, not redis":                         "tls",
+		`knows no primary named "password": correct master_name (it knows wrongpass)`:      "other",
+		"NOPERM this user has no permissions to access the 'password' key":                 "permission",
+		"ERR unknown command 'set', with args beginning with: 'password'":                  "other",
+		"primary redis:6379: not connected: WRONGPASS invalid user name or password":       "auth",
+	} {
+		require.Equal(t, want, Cause(errors.New(text)), text)
 	}
 }

@@ -58,12 +58,12 @@ func readInspection(v Value) (Reading, bool) {
 	case len(list) == 1 && n == 1 && numbers[0] == 0:
 		return Reading{Answered: true}, true
 	case len(list) == 3 && n == 1 && numbers[0] == 2 && list[1].isString():
-		return readLife(list[2], Reading{Err: fmt.Errorf("holds a %.100s, not a lock", list[1].Text)})
+		return readLife(list[2], Reading{Err: fmt.Errorf("holds a %.100s, not a lock", Printable(list[1].Text))})
 	case len(list) == 4 && n == 1 && numbers[0] == 1 && list[1].isString() && list[3].isString():
 		fence, err := readFence(list[3].Text)
 		return readLife(list[2], Reading{Holds: true, Token: list[1].Text, Fence: fence, Err: err})
 	case len(list) == 3 && n == 2 && numbers[0] == 3 && list[2].isString():
-		err := fmt.Errorf("its readers cannot be listed: %.200s", RedactReply(list[2].Text))
+		err := fmt.Errorf("its readers cannot be listed: %.200s", Printable(RedactReply(list[2].Text)))
 		return readLife(list[1], Reading{Holds: true, Token: Readers, Err: err})
 	case len(list) == 3 && n == 2 && numbers[0] == 3:
 		if readers, ok := readReaders(list[2]); ok {

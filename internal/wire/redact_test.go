@@ -34,6 +34,7 @@ func TestExplainSaysOnceHowToTrustACertificate(t *testing.T) {
 	cause := fmt.Errorf("tls: failed to verify certificate: %w", x509.UnknownAuthorityError{})
 	err := Explain(Explain(cause))
 	require.EqualError(t, err, cause.Error()+" ("+TrustCertificate+")")
+	require.NotContains(t, err.Error(), "skip_verify")
 	require.Equal(t, "tls", Cause(err))
 }
 

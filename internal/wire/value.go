@@ -32,7 +32,7 @@ type Value struct {
 // an error of the client library.
 type Error string
 
-func (e Error) Error() string { return string(e) }
+func (e Error) Error() string { return Printable(string(e)) }
 
 // RedisError marks the error as one of the server.
 func (Error) RedisError() {}

@@ -1,6 +1,9 @@
 package wire
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // WakingProbe tries the commands with which scripts wake waiters, and changes nothing. Like those
 // scripts, it does not declare the list among its keys. It returns the first refusal, or "".
@@ -29,6 +32,11 @@ func ReadWakingProbe(reply string) error {
 	if reply == "" {
 		return nil
 	}
-	return fmt.Errorf("%.200s (scripts need ZADD, ZREM and ZPOPMIN on the undeclared key {key}%s, "+
-		"and PUBLISH on the channels redlock/*)", RedactReply(reply), ListSuffix)
+	err := fmt.Errorf("%.200s", Printable(RedactReply(reply)))
+	_, refusal, _ := strings.Cut(reply, ": ") // after the name of the command
+	if !IsLasting(Error(refusal)) && !strings.Contains(refusal, "undeclared key") {
+		return Advised(err, refusal)
+	}
+	return fmt.Errorf("%w (scripts need ZADD, ZREM and ZPOPMIN on the undeclared key {key}%s, "+
+		"and PUBLISH on the channels redlock/*)", err, ListSuffix)
 }

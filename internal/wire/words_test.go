@@ -190,7 +190,7 @@ func TestOnlyErrorsOfTheNodeAreReplies(t *testing.T) {
 
 func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 	for reply, want := range map[string]string{
-		"READONLY You can't write against a read only replica.":                         "primary",
+		"READONLY You can't write against a read only replica.":                         "primary, unless a failover",
 		"MASTERDOWN Link with MASTER is down":                                           "primary",
 		"NOREPLICAS Not enough good replicas to write.":                                 "min-replicas-to-write",
 		"MOVED 3999 127.0.0.1:6381":                                                     "redis+cluster://127.0.0.1:6381",
@@ -198,12 +198,13 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		"The user executing the script can't access at least one of the keys":           "on this key",
 		"ACL failure in script: User x has no permissions to run the 'pexpire' command": "EVALSHA",
 		"CROSSSLOT Keys in request":                                                     "independent nodes",
-		"CLUSTERDOWN Hash slot not served":                                              "independent nodes",
+		"CLUSTERDOWN Hash slot not served":                                              "wait for its failover",
 		"CLUSTERDOWN the primary of slot 5: no answer within 100ms":                     "the network",
 		"TRYAGAIN Multiple keys request during rehashing of slot":                       "moving the slot",
 		"TRYAGAIN the key's primary does not answer writes":                             "CLIENT PAUSE",
 		"NOAUTH Authentication required.":                                               "put it into the node's URL",
 		"WRONGPASS invalid username-password pair":                                      "check user and password",
+		"NOPERM this user has no permissions to run the 'select' command":               "add +select",
 		"invalid password": "check user and password",
 		"wrong number of arguments for 'auth' command":                   "only a password",
 		"NOPERM this user has no permissions":                            "EVALSHA",
@@ -217,9 +218,9 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		"MISCONF Errors writing to the AOF file":                         "its disk",
 		"BUSY Redis is busy running a script.":                           "blocks the node",
 		"redis: nil":                                                     "unknown-endpoint",
-		"OOM command not allowed":                                        "out of memory",
+		"OOM command not allowed":                                        "do not flush",
 		"LOADING Redis is loading the dataset in memory":                 "still loading",
-		"max number of clients reached":                                  "maxclients",
+		"max number of clients reached":                                  "leaked connections",
 		"DENIED Redis is running in protected mode":                      "protected mode:",
 	} {
 		for _, err := range []error{

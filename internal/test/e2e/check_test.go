@@ -129,7 +129,7 @@ func TestRealServersCheckFindsEveryFault(t *testing.T) {
 		"an even number": {4, nil, nil, []string{"warning even-nodes -1"}},
 		"cluster mode":   {1, []string{"--cluster-enabled", "yes"}, nil, []string{"critical cluster-mode 0"}},
 		"out of memory": {3, nil, one(1, "config", "set", "maxmemory", "1"),
-			[]string{"critical probe-failed 1"}},
+			[]string{"critical probe-failed 1", "warning memory-limit 1"}},
 		"nearly all connections used": {3, nil, func(t *testing.T, servers []*redistest.Server) {
 			plainly(t, servers[1:2], "config", "set", "maxclients", "60")
 			use(t, servers[1], 52)

@@ -142,6 +142,15 @@ func copyEmptyLogin[T redis.Options | redis.FailoverOptions](to *redis.Options, 
 // rival would find a held key free.
 type ringOrWrapper interface{ Options() *redis.RingOptions }
 
+// Name returns the name of the node at addr. That is addr itself, unless it has a control character or is not UTF-8, as a
+// socket's path or a master_name may. Such an address is quoted, because names appear in logs and as labels of metrics.
+func Name(addr string) string {
+	if wire.Printable(addr) != addr {
+		return strconv.Quote(addr)
+	}
+	return addr
+}
+
 // NamesOf names the nodes of clients. The name is the address, or the position if a client has no
 // single address, or one that may include a password.
 func NamesOf(clients []redis.UniversalClient) ([]string, error) {
@@ -172,7 +181,7 @@ func NamesOf(clients []redis.UniversalClient) ([]string, error) {
 		case single.Options().Network == "unix", wire.MayHoldLogin(single.Options().Addr):
 			addrs[i] = []string{single.Options().Addr}
 		case strings.Contains(single.Options().Addr, ":"): // not with sentinels: they tell the address later
-			names[i], addrs[i] = single.Options().Addr, []string{single.Options().Addr}
+			names[i], addrs[i] = Name(single.Options().Addr), []string{single.Options().Addr}
 		}
 	}
 	return names, checkDistinct("clients", addrs)
@@ -190,7 +199,7 @@ func checkDistinct(argument string, addrs [][]string) error {
 					addr = "at the same address"
 				}
 				return fmt.Errorf("redlock: %s[%d] and %s[%d]: both are %s; each must be an independent node", argument,
-					j, argument, i, addr)
+					j, argument, i, Name(addr))
 			}
 			seen[addr] = i
 		}

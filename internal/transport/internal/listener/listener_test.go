@@ -84,7 +84,8 @@ func TestARefusedSubscriptionIsReportedOnceAndShowsInASample(t *testing.T) {
 		require.EqualValues(t, 1, r.polls.Load())
 		require.ErrorContains(t, r.Polling(), "cannot subscribe")
 
-		infos, err := r.Sample(t.Context(), 2)
+		infos, connect, err := r.Sample(t.Context(), 2)
+		require.NoError(t, connect)
 		require.ErrorContains(t, err, "NOPERM")
 		require.Len(t, infos, 2)
 		require.Contains(t, infos[0], r.server.RunID())

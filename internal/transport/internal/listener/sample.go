@@ -7,37 +7,42 @@ import (
 
 	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // sampleTimeouts is how long [Listener.Sample] waits, in node timeouts.
 const sampleTimeouts = 3
 
 // Sample finds out which servers new connections reach. It opens n connections and one subscription, and returns the
-// connections' replies to INFO server and the error of the subscription. It leaves out results that have not arrived
-// within three node timeouts or before ctx ends. If the node's client hides its connections, Sample only subscribes.
+// connections' replies to INFO server, the reason if all connections have failed, and otherwise the error of the
+// subscription. It leaves out results that have not arrived within three node timeouts or before ctx ends. If the node's
+// client hides its connections, Sample only subscribes.
 //
 // The connections are closed in the background, because a dialer may ignore its ctx.
-func (s *Listener) Sample(ctx context.Context, n int) (infos []string, subscribe error) {
+func (s *Listener) Sample(ctx context.Context, n int) (infos []string, connect, subscribe error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if s.Node.Opaque() {
 		n = 0
 	}
-	told := make(chan string, n)
+	told, failed := make(chan string, n), make(chan error, n)
 	subscribed := make(chan error, 1) // the loop sets this variable to nil once it has received the result
 	for range n {
-		go s.visit(ctx, told)
+		go s.visit(ctx, told, failed)
 	}
 	go func() { subscribed <- s.trySubscription(ctx) }()
 	limit := s.Node.Pulse.Timer(sampleTimeouts * s.Node.Timeout)
 	defer limit.Stop()
+	var failures []error
 	for ctx.Err() == nil {
-		if len(infos) == n && subscribed == nil {
+		if len(infos)+len(failures) == n && subscribed == nil {
 			break
 		}
 		select {
 		case info := <-told:
 			infos = append(infos, info)
+		case err := <-failed:
+			failures = append(failures, err)
 		case subscribe = <-subscribed:
 			subscribed = nil
 		case <-limit.C:
@@ -47,16 +52,24 @@ func (s *Listener) Sample(ctx context.Context, n int) (infos []string, subscribe
 		case <-ctx.Done():
 		}
 	}
-	return infos, subscribe
+	switch cause := wire.Cause(subscribe); {
+	case n > 0 && len(failures) == n:
+		return nil, wire.Explain(failures[0]), nil
+	case n == 0 && (cause == "auth" || cause == "tls"): // the subscription was the only new connection
+		return nil, wire.Explain(subscribe), nil
+	}
+	return infos, nil, subscribe
 }
 
-// visit opens a new connection, and sends the server's reply to INFO server on the channel told, or "" if it cannot
-// connect. The connection stays open until ctx ends, so that a load balancer that counts connections chooses another
+// visit opens a new connection, and sends the server's reply to INFO server on the channel told, or the error on the
+// channel failed. The connection stays open until ctx ends, so that a load balancer that counts connections chooses another
 // server for the next connection.
-func (s *Listener) visit(ctx context.Context, told chan<- string) {
+func (s *Listener) visit(ctx context.Context, told chan<- string, failed chan<- error) {
 	c, err := s.Node.Dial(ctx, address.ConnectLimit)
 	if err != nil {
-		told <- ""
+		if ctx.Err() == nil {
+			failed <- err
+		}
 		return
 	}
 	defer c.HangUp()

@@ -16,7 +16,7 @@ import (
 // would mistake a Sentinel's reply for a reply of the primary, and add the wrong advice.
 type setError struct{ text string }
 
-func (e *setError) Error() string { return e.text }
+func (e *setError) Error() string { return wire.Printable(e.text) }
 
 var (
 	errNoAnswer = errors.New("no answer in time")
