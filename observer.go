@@ -184,7 +184,13 @@ func (l *Locker) hooksOf(n *nodeset.Node) (h nodeset.Hooks) {
 	o := l.observer
 	h.Started = func(run int32) {
 		l.leases.Restore(n, run)
-		if run > 1 {
+		switch {
+		case run == 1:
+		case n.IsCluster(): // the node's name is only its first address, whose server may be healthy
+			o.log.Warn("redlock: a primary of this Cluster restarted or failed over: it may have lost keys", "node", n.Name)
+		case n.Identity().Replaced:
+			o.log.Warn("redlock: node failed over or restarted: it may have lost keys", "node", n.Name)
+		default:
 			o.log.Warn("redlock: node restarted: it may have lost keys", "node", n.Name)
 		}
 	}

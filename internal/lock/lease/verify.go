@@ -132,7 +132,7 @@ func (l *Lease) verify(key string, lost time.Duration) (answered, settled bool) 
 		l.renewal.next, l.renewal.final = now, false
 		l.setTimer(now)
 		if until.Over(now) {
-			l.lose("a quorum no longer holds its token")
+			l.lose("a quorum no longer holds its token: the key was deleted, evicted or released by force")
 		}
 	}
 	holding := 0
