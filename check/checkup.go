@@ -123,14 +123,26 @@ func examine(ctx context.Context, n Node, s *Settings) facts {
 	}
 	c.seen = n.Suspicions()
 	c.LastGate = c.seen.LastGate
-	if n, ok := n.(clustered); ok {
-		c.wholeCluster = n.IsCluster()
-	}
+	c.wholeCluster = c.isWholeCluster()
 	return c.facts
 }
 
 func (c *checkup) put(args ...any) func() Answer { return c.Put(c.ctx, args...) }
 func (c *checkup) ask(args ...any) Answer        { return c.put(args...)() }
+
+func (c *checkup) isWholeCluster() bool {
+	n, ok := c.Node.(clustered)
+	return ok && n.IsCluster()
+}
+
+// putDelete deletes a key without a script. Servers tag DEL as a command for several shards, and a ClusterClient that follows
+// such tags refuses the whole pipeline, including the locks in it. So the key of a Cluster is made to expire at once.
+func (c *checkup) putDelete(key string) func() Answer {
+	if c.isWholeCluster() {
+		return c.put("pexpire", key, 0)
+	}
+	return c.put("del", key)
+}
 
 // lost returns why there is no answer at all, nil if there is one.
 func (a Answer) lost() error {
@@ -276,7 +288,7 @@ func (c *checkup) tryKey() error {
 		gone = true
 		return nil
 	}
-	del := c.ask("del", key)
+	del := c.putDelete(key)()
 	gone = del.Err == nil
 	return del.lost()
 }
@@ -284,7 +296,7 @@ func (c *checkup) tryKey() error {
 // tryBeside tries the rights to the keys that belong to the probe key, and changes none of them. hear
 // waits for the answers, and returns an error if the node stops answering.
 func (c *checkup) tryBeside(key string) (hear func() error) {
-	fence, waiters := c.put("get", wire.FenceName(key)), c.put("exists", wire.ListName(key))
+	fence, waiters := c.put("get", wire.FenceName(key)), c.put("pttl", wire.ListName(key))
 	permit := c.put("get", wire.PermitName(key, 1))
 	waking := c.put(wire.WakingProbeArgs(key)...)
 	reservation := wire.ReservationName(key, 0)

@@ -36,7 +36,7 @@ func triedKey(t *testing.T, answers map[string][]Answer) facts {
 func TestAPTTLThatOvertakesARepeatedSetIsAskedAgain(t *testing.T) {
 	f := triedKey(t, map[string][]Answer{
 		"set":  {{Reply: "OK", Repeated: true}},
-		"pttl": {{Reply: int64(-2)}, {Reply: int64(4567)}},
+		"pttl": {{Reply: int64(-2)}, {Reply: int64(-2)}, {Reply: int64(4567)}}, // the second is for the waiting list
 	})
 	require.Equal(t, expiry{known: true, millis: 4567}, f.expiry)
 }

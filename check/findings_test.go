@@ -257,7 +257,7 @@ var findingCases = map[string][]findingCase{
 		{name: "no promise, and no key either", spoil: onNode(0, func(f *facts) { f.set, f.setReservation = replied(noKey), replied(noKey) }), want: []string{"warning no-key-permission 0"}},
 		{name: "no TIME", spoil: onNode(0, func(f *facts) { f.time = replied(noRun) }), want: []string{"warning no-permission-beside 0"}},
 		{name: "TIME while loading", spoil: onNode(0, func(f *facts) { f.time = replied("LOADING Redis is loading the dataset in memory") })},
-		{name: "no EXISTS", spoil: onNode(0, func(f *facts) { f.waiters = replied(noRun) })},
+		{name: "no PTTL on the list", spoil: onNode(0, func(f *facts) { f.waiters = replied(noRun) })},
 	},
 	"no-publish-permission": {
 		{name: "the channel", spoil: onNode(0, func(f *facts) { f.publish = replied("NOPERM No permissions to access a channel") }), want: []string{"warning no-publish-permission 0"}},

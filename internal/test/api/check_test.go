@@ -229,7 +229,7 @@ func TestCheckWritesItsKeysWithAnExpiryAndDeletesThem(t *testing.T) {
 				name, _, _ := strings.Cut(command, " ")
 				sent[name] = append(sent[name], command)
 			}
-			require.Equal(t, []string{"CONFIG", "DEL", "EVALSHA", "EXISTS", "GET", "HELLO", "INFO", "MGET", "PEXPIRE", "PTTL", "PUBLISH", "SCRIPT", "SET", "SUBSCRIBE", "TIME", "ZADD", "ZPOPMIN", "ZRANGE", "ZREM", "ZREMRANGEBYSCORE", "ZSCORE"}, slices.Sorted(maps.Keys(sent)))
+			require.Equal(t, []string{"CONFIG", "DEL", "EVALSHA", "GET", "HELLO", "INFO", "MGET", "PEXPIRE", "PTTL", "PUBLISH", "SCRIPT", "SET", "SUBSCRIBE", "TIME", "ZADD", "ZPOPMIN", "ZRANGE", "ZREM", "ZREMRANGEBYSCORE", "ZSCORE"}, slices.Sorted(maps.Keys(sent)))
 			require.Equal(t, 5+3, len(sent["TIME"]), "for the clock, and in the reader's scripts")
 			require.Len(t, sent["SET"], 4)
 			for _, set := range sent["SET"][2:] {
@@ -253,6 +253,20 @@ func TestAProbeKeyThatTheScriptCannotReleaseIsDeleted(t *testing.T) {
 		require.Equal(t, []string{"critical no-script-permission 1"}, findings(w, r, "no-run-id"))
 		requireNoProbeKey(w)
 		require.Len(t, w.Nodes[1].Commands("DEL redlock-check:"), 2, "the lock and the reader")
+	})
+}
+
+func TestAProbeKeyThatTheScriptCannotReleaseLeavesAClusterWithoutDEL(t *testing.T) {
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		l := openSharded(w)
+		require.NoError(t, l.Ping(t.Context()))
+		w.Each(func(n *world.Node) { n.FailPrefix("EVAL", "NOPERM this user has no permissions to run the command") })
+		w.Each((*world.Node).Record)
+		r, err := l.Check(t.Context())
+		require.NoError(t, err)
+		require.Contains(t, fmt.Sprint(r.Findings), "no-script-permission")
+		requireNoProbeKey(w)
+		w.Each(func(n *world.Node) { require.Empty(t, n.Commands("DEL redlock-check:")) })
 	})
 }
 

@@ -28,7 +28,7 @@ func TestRealServersPassPingThroughEveryKindOfClient(t *testing.T) {
 }
 
 // A client that refuses one command of a pipeline refuses the locks in that pipeline too.
-func TestPingInspectAndForceReleaseBreakNoPipelineOfAnyClusterClient(t *testing.T) {
+func TestPingCheckInspectAndForceReleaseBreakNoPipelineOfAnyClusterClient(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	for name, node := range clusterClients(cluster) {
@@ -40,10 +40,14 @@ func TestPingInspectAndForceReleaseBreakNoPipelineOfAnyClusterClient(t *testing.
 				}
 			}}))
 			require.NoError(t, l.Ping(t.Context()))
+			report, err := l.Check(t.Context())
+			require.NoError(t, err)
+			require.NoError(t, report.Nodes[0].Err)
+			require.NotEqual(t, "unknown", report.Nodes[0].Version)
 			key := unused("job")
 			take(t, l, key)
 			require.True(t, inspected(t, l, key).Held)
-			_, err := l.ForceRelease(t.Context(), key, nil)
+			_, err = l.ForceRelease(t.Context(), key, nil)
 			require.NoError(t, err)
 			require.Nil(t, refusal.Load())
 		})

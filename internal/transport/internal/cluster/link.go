@@ -130,6 +130,12 @@ func (l *Link) send(
 	var sent [][]any
 	var into []*wire.Value // where the reply to each command of the pipeline goes
 	for i, args := range commands {
+		if args[0] == "info" && l.cluster.showsPrimaries() {
+			if replies[i], err = l.info(ctx, args); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		if l.Greeting.Identity.InClusterMode() {
 			args = wire.Colocated(args)
 		}
@@ -140,7 +146,7 @@ func (l *Link) send(
 		}
 		sent = append(sent, args)
 		into = append(into, &replies[i])
-		if len(keys) == 0 || args[0] == "exists" || args[0] == "pttl" || callsScript(args, l.cluster.cfg.Release) {
+		if len(keys) == 0 || args[0] == "pttl" || callsScript(args, l.cluster.cfg.Release) {
 			continue
 		}
 		vote := &keyedCommand{args: args, key: keys[0], index: len(sent) - 1, reply: &replies[i]}
@@ -175,6 +181,28 @@ func (l *Link) send(
 		}
 	}
 	return votes, nil
+}
+
+// info answers a caller's INFO outside the pipeline. Servers tag INFO as a command for all shards, and a ClusterClient that
+// follows such tags refuses the whole pipeline, including the locks in it. A section comes from the greeting, as in [Link.Send].
+func (l *Link) info(ctx context.Context, args []any) (wire.Value, error) {
+	c := l.cluster
+	if len(args) > 1 {
+		return l.Greeting.Identity.Section(args[1].(string)), nil
+	}
+	key := c.cfg.Prefix + wire.GreetingKey
+	if l.topology != nil {
+		key = l.topology.youngest().route // a primary that has answered the discovery
+	}
+	primary, err := c.primaryOf(ctx, key)
+	if err != nil {
+		return wire.Value{}, err
+	}
+	replies, err := c.sender.SendBy(ctx, primary, args)
+	if err != nil {
+		return wire.Value{}, err
+	}
+	return replies[0], nil
 }
 
 // trustsStamp reports whether the client is known to stamp the replies of a key's primary with the right run. Suppose a slot moves

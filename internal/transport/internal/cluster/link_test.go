@@ -77,10 +77,27 @@ func TestALinkDoesNotSeekItsRouteByAKeyThatWasOnlyRead(t *testing.T) {
 	withShards(t, func(t *testing.T, c *Cluster, _ []*fakenode.Node) {
 		link := greet(t, c)
 		link.seeksKey = true
-		_, err := link.Send(t.Context(), nil, [][]any{{"exists", wire.GreetingKey}})
+		_, err := link.Send(t.Context(), nil, [][]any{{"pttl", wire.GreetingKey}})
 		require.NoError(t, err)
 		require.Nil(t, c.allowedKey.Load())
 		require.ErrorIs(t, vote(t.Context(), link, 0), errFoundRoute)
+	})
+}
+
+// Check asks for all of INFO, and a release that has missed its token asks for a section.
+func TestNoINFOSharesAPipelineWithALock(t *testing.T) {
+	withShards(t, func(t *testing.T, c *Cluster, _ []*fakenode.Node) {
+		link := greet(t, c)
+		c.sender.Observe = func(_ context.Context, commands [][]any, _ []pipeline.Command) {
+			for _, args := range commands {
+				require.False(t, args[0] == "info" && len(commands) > 1, commands)
+			}
+		}
+		replies, err := link.Send(t.Context(), nil, [][]any{{"set", "job", "token"}, wire.InfoServer, {"info"}})
+		require.NoError(t, err)
+		require.NoError(t, replies[0].Err())
+		require.Equal(t, link.Greeting.Identity.Server, replies[1])
+		require.True(t, link.topology.has(replies[2].Text))
 	})
 }
 
