@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -74,6 +75,18 @@ func TestPathsAreShownAsTheyWereGiven(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a MinHold 1h0m0s b")
 	assert.Contains(t, i.run(t, "status", "--config", path).err, path)
 	assert.Contains(t, i.run(t, "status", "--cacert", path).err, path)
+}
+
+func TestAWarningShowsAPathAsItWasGivenExceptForControlCharacters(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has neither file modes nor control characters in names")
+	}
+	_, i := embedded(t, 1)
+	path := filepath.Join(t.TempDir(), "a MinHold 1h0m0s \x1b[2J")
+	require.NoError(t, os.WriteFile(path, []byte("password: secret"), 0o600))
+	require.NoError(t, os.Chmod(path, 0o644))
+	said := i.run(t, "status", "--restart-guard=none", "--config", path).err // the unknown mode ends it before it connects
+	assert.Contains(t, said, "warning: every user of this machine can read the password in "+strings.ReplaceAll(path, "\x1b", "\uFFFD"))
 }
 
 func TestVeryManyKeysAreRefusedByTheirNumber(t *testing.T) {

@@ -310,5 +310,16 @@ func TestWithoutMaxHoldATickThatMeetsThePreviousRunIsReported(t *testing.T) {
 		require.Equal(t, 1, r.count())
 		require.Len(t, a.all(), 1)
 		require.ErrorContains(t, a.all()[0], "previous run has lasted")
+		require.ErrorContains(t, a.all()[0], "; limit runs with NewLockerWithMaxHold")
+	})
+}
+
+func TestWithMaxHoldATickThatMeetsThePreviousRunNamesTheLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r runs
+		a := threeInstances(t, redlocktest.Nodes(t, 3), 5*time.Minute, r.job(70*time.Second))
+		time.Sleep(135 * time.Second)
+		require.Len(t, a.all(), 1)
+		require.Regexp(t, `previous run has lasted \S+; it may keep the key for 5m0s$`, a.all()[0].Error())
 	})
 }

@@ -107,6 +107,7 @@ func TestALockThatEndsLeavesTheQueueOfRenewals(t *testing.T) {
 			<-k.Done()
 			require.Equal(t, 9098*time.Millisecond, time.Since(begin))
 			require.ErrorIs(t, k.Err(), redlock.ErrLost)
+			require.ErrorContains(t, k.Err(), "its validity ran out while its renewal was queued behind those of other locks")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

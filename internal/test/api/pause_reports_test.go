@@ -84,6 +84,50 @@ func TestAJobLogsThePauseOfNodesThatComeUpLateOnceEvenIfOneRestarts(t *testing.T
 	})
 }
 
+func TestThePauseAfterAKnownRestartIsToldWithoutAdviceToTurnTheGuardOff(t *testing.T) {
+	runYoung(t, 3, func(t *testing.T, w *world.World) {
+		var book logbook
+		l := w.Open(redlock.WithLogger(book.logger()), redlock.WithRestartGuard(redlock.GuardAuto))
+		w.Nodes[0].RestartEmpty()
+		time.Sleep(time.Second)
+		_, err := l.TryAcquire(t.Context(), "orders", time.Hour)
+		require.ErrorContains(t, err, "ends by itself)")
+		w.Hold(l, "orders", pauseTTL) // it waits for the two nodes that are only new
+		require.Equal(t, 1, book.count(pauseLine))
+		require.NotContains(t, book.String(), "GuardOff")
+	})
+}
+
+func TestTheLogTellsARestartFromAFailoverAndFromAChangeInACluster(t *testing.T) {
+	const lost = ": it may have lost keys"
+	for name, c := range map[string]struct {
+		open   func(*world.World, ...redlock.Option) *redlock.Locker
+		uptime time.Duration // of the server that takes the node's place
+		want   string
+	}{
+		"restart":  {(*world.World).Open, 0, "redlock: node restarted"},
+		"failover": {(*world.World).Open, time.Hour, "redlock: node failed over or restarted"},
+		"Cluster":  {openSharded, 0, "redlock: a primary of this Cluster restarted or failed over"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 2, func(t *testing.T, w *world.World) {
+				var book logbook
+				l := c.open(w, redlock.WithLogger(book.logger()), redlock.WithRestartGuard(redlock.GuardAuto))
+				require.NoError(t, l.Ping(t.Context()))
+				time.Sleep(3 * time.Second)
+				require.Zero(t, book.count(lost), "the first run is no news")
+				w.Nodes[0].Stop()
+				time.Sleep(3 * time.Second)
+				w.Nodes[0].StartEmpty()
+				w.Nodes[0].StartedAgo(c.uptime)
+				time.Sleep(15 * time.Second)
+				require.Contains(t, book.String(), c.want+lost)
+				require.Equal(t, 1, book.count(lost))
+			})
+		})
+	}
+}
+
 func TestThePauseIsLoggedByTheDefaultLoggerUnlessSomebodyElseTakesIt(t *testing.T) {
 	defer log.SetFlags(log.Flags()) // slog.SetDefault redirects package log, and does not undo that
 	defer log.SetOutput(log.Writer())

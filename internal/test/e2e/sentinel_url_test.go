@@ -67,6 +67,10 @@ func TestSentinelURLMakesANewLockerGiveHoldersATTLAfterAFailover(t *testing.T) {
 	_, err := auto.TryAcquire(t.Context(), "auto", shortTTL)
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, time.Since(named), shortTTL)
+
+	_, err = auto.TryAcquire(t.Context(), "long", time.Hour)
+	require.ErrorContains(t, err, "ends by itself")
+	require.NotContains(t, err.Error(), "GuardOff", "a failover may really have lost locks")
 }
 
 func TestSentinelURLWaitsATTLForAPrimaryThatHasRestarted(t *testing.T) {

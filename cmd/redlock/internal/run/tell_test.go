@@ -3,6 +3,7 @@ package run
 import (
 	"io/fs"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -28,4 +29,12 @@ func TestACommandThatIsNotFoundGetsAHintAtTheLikelyMistake(t *testing.T) {
 func TestAScriptThatWindowsCannotStartGetsAHint(t *testing.T) {
 	r := run{command: []string{"report.ps1"}}
 	assert.ErrorContains(t, r.withHint(&fs.PathError{Op: "fork/exec", Err: errBadExeFormat}), "needs its interpreter")
+}
+
+func TestBackgroundProcessesKeepTheirNames(t *testing.T) {
+	var out strings.Builder
+	r := &run{messages: newPrinter(&out)}
+	r.tellBackground([]string{"MinHold (7)", "1h0m0s (8)", "a\x1b[2J (9)"})
+	r.messages.close()
+	assert.Contains(t, out.String(), "processes end: MinHold (7), 1h0m0s (8), a\uFFFD[2J (9); ")
 }
