@@ -286,7 +286,7 @@ func TestFewerKeysThanCallersShowRefusals(t *testing.T) {
 	require.NotContains(t, stderr, "first failure (held", "they are meant to be refused")
 	require.Regexp(t, `acquire +held +[1-9]`, stdout)
 	require.Contains(t, stdout, "acquire, held, for example:")
-	require.Contains(t, stdout, "the key is held by")
+	require.Contains(t, stdout, "the key is held")
 	require.Empty(t, servers[0].Keys())
 }
 

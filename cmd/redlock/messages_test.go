@@ -46,11 +46,17 @@ func TestWaitingIsAdvisedOnlyIfTheHolderIsLikelyToEnd(t *testing.T) {
 	old := wire.NewDatedToken("web1", time.Now().Add(-90*time.Minute))
 	put(t, "renewed", old, time.Hour, servers...)
 	put(t, "long", old, 5*time.Hour, servers...)
+	put(t, "young", wire.NewDatedToken("web1", time.Now().Add(-30*time.Second)), 20*time.Second, servers...)
+	put(t, "done", wire.Released("web1", token), time.Hour, servers...)
 	put(t, "endless", token, 0, servers...)
+	put(t, "cached", "a record", time.Hour, servers...)
 	for key, end := range map[string]string{
 		"renewed": `; it was locked 1h\d\dm\w* ago \(if that job hangs, stop it, and limit its next runs with --max-hold\)`,
 		"long":    `; it was locked 1h\d\dm\w* ago \(--wait forever waits until it is free\)`,
+		"young":   `; it was locked \d+s ago \(--wait forever waits until it is free\)`,
+		"done":    " after a run by web1",
 		"endless": ", without an end",
+		"cached":  `; that may also be data, such as a cached record \(--wait forever waits until it is free\)`,
 	} {
 		assert.Regexp(t, end+"\n$", i.refusal(t, key))
 		assert.Regexp(t, end+"\n$", i.run(t, "acquire", "--ttl", "1m", key).err)

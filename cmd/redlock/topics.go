@@ -71,8 +71,8 @@ The config file is --config, $REDLOCK_CONFIG, ~/.config/redlock/config.yaml or
 /etc/redlock/config.yaml, in that order. $XDG_CONFIG_HOME replaces ~/.config, but on macOS
 ~/Library/Application Support does. On Windows, the last two are %AppData%\redlock\config.yaml and
 %ProgramData%\redlock\config.yaml. A flag comes before the environment, and that before the file.
-Files may have 4 MiB, in UTF-8 or in UTF-16 with a byte order mark, with any line endings. Values are
-used literally: variables like ${APP} are not expanded, and are refused in the prefix.
+Files may have 4 MiB, in UTF-8 or in UTF-16 with a byte order mark, with any line endings. Values
+are used literally: variables like ${APP} are not expanded, and are refused in the prefix.
 
 The password comes from REDLOCK_PASSWORD, from the file that REDLOCK_PASSWORD_FILE names, from
 REDLOCK_NODES or from the config file. --nodes takes none: every user of a machine can read command

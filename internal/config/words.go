@@ -15,7 +15,7 @@ var LibraryAdvice = slices.Concat(sentinelAdvice, []string{
 	", or give a failover client to New", "",
 	", or give a ClusterClient to New", "",
 	"New takes no mark; ", "",
-	"restart this process, or load it with GetClientCertificate in the tls.Config", "replace its file, which new connections read again",
+	wire.ReloadCertificate, "replace its file, which new connections read again",
 	"Lockers that are never closed", "programs that never close them",
 	"a nested call of Do needs Reentrant; otherwise that lock's work is slow, or its Release is missing", "that lock's work is slow",
 })

@@ -83,7 +83,7 @@ var certificateAdvice = []struct {
 		"unless this machine's clock is wrong: renew it, and load it there with CONFIG SET tls-cert-file"},
 	{regexp.MustCompile(`x509: certificate has expired .* is before`),
 		"the server's certificate or its authority is not valid yet: check this machine's clock"},
-	{regexp.MustCompile(`remote error: tls: expired certificate`), "this client's certificate or its authority has expired, " +
+	{regexp.MustCompile(`tls: expired certificate`), "this client's certificate or its authority has expired, " +
 		"unless the server's clock is wrong: renew it, and then " + ReloadCertificate},
 }
 

@@ -38,6 +38,12 @@ func TestExplainSaysOnceHowToTrustACertificate(t *testing.T) {
 	require.Equal(t, "tls", Cause(err))
 }
 
+func TestAnExpiredClientCertificateIsExplainedInBothWordings(t *testing.T) {
+	for _, text := range []string{"remote error: tls: expired certificate", "tls: expired certificate"} {
+		require.ErrorContains(t, Explain(errors.New(text)), ReloadCertificate)
+	}
+}
+
 func TestAClustersReplyKeepsItsTextUnlessItMayAnswerALogin(t *testing.T) {
 	for text, isKept := range map[string]bool{
 		"MISCONF Errors writing to the AOF file: No space left on device":               true,

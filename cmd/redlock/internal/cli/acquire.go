@@ -89,7 +89,7 @@ var allowMore = regexp.MustCompile(` \([^()]*allow more with redlock\.Wait\)$`)
 func SuggestWait(err error) error {
 	held, isNamed := errors.AsType[*heldError](err)
 	switch {
-	case err == nil, isNamed && held.mayLast, mayBeData(err), allowMore.MatchString(err.Error()):
+	case err == nil, isNamed && held.noWait, mayBeData(err), allowMore.MatchString(err.Error()):
 		return err
 	case IsPause(err):
 		return fmt.Errorf("%w; --wait forever waits for its end", err)

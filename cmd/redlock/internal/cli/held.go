@@ -67,7 +67,7 @@ func nameHolder(found [][]*redlock.State, reader Shared, refusal error) error {
 			return &heldError{key: key, state: "closed to new readers, because " + WritersTurn, err: refusal}
 		}
 		if o := OccupantsOf(permits); o.String() != "" {
-			return Verbatim(&heldError{key: key, state: o.withTTL() + o.age(), mayLast: o.mayLast(), err: refusal})
+			return Verbatim(&heldError{key: key, state: o.withTTL() + o.age(), noWait: o.mayLast() || len(o.running) == 0, err: refusal})
 		}
 		if blocked := Blocked(permits[0]); blocked != nil && len(permits) == 1 {
 			return blocked
@@ -95,7 +95,7 @@ func Blocked(s *redlock.State) (err error) {
 // heldError is a refusal with the name of the holder.
 type heldError struct {
 	key, state string
-	mayLast    bool // a wait for the key might never end
+	noWait     bool // a wait for the key might never end, or would repeat a finished job
 	err        error
 }
 

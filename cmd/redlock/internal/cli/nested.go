@@ -47,7 +47,7 @@ func (o Outer) explain(found [][]*redlock.State, refusal error) error {
 		if permits != nil && !slices.ContainsFunc(permits, func(s *redlock.State) bool { return !o.holds(s) }) {
 			const state = "held by the lock under which this command runs, so it would wait for itself; " +
 				"leave out the inner lock, or give --shared to both"
-			return &heldError{key: permits[0].Key, state: state, mayLast: true, err: refusal}
+			return &heldError{key: permits[0].Key, state: state, noWait: true, err: refusal}
 		}
 	}
 	return nil

@@ -70,6 +70,9 @@ func (o Occupants) withTTL() string {
 		return o.String() + ", without an end; that " + Words(wire.MayBeData)
 	case o.running[0].TTL < 0:
 		return o.String() + ", without an end"
+	case o.running[0].Owner == "" && !o.running[0].Shared:
+		return fmt.Sprintf("%s for another %v, longer if it is renewed; that may also be data, such as a cached record",
+			o, Rounded(o.running[0].TTL))
 	}
 	return fmt.Sprintf("%s for another %v, longer if it is renewed", o, Rounded(o.running[0].TTL))
 }
@@ -89,11 +92,11 @@ func (o Occupants) oldest() (age, ttl time.Duration) {
 	return age, ttl
 }
 
-// mayHang reports whether a holder is older than the rest of its TTL. That rest then says little about the job's end: a job
-// that hangs is renewed for ever.
+// mayHang reports whether a holder is older than a minute, and than the rest of its TTL. That rest then says little about the
+// job's end: a job that hangs is renewed for ever.
 func (o Occupants) mayHang() bool {
 	age, ttl := o.oldest()
-	return age >= leastAge && age > ttl
+	return age > max(time.Minute, ttl)
 }
 
 // mayLast reports whether a wait for the key might never end.

@@ -71,7 +71,8 @@ func (g *guardian) watch(p process, signals <-chan os.Signal) (failed error) {
 	lost := g.lock.Done()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var killAt time.Time // once terminated
+	var killAt time.Time      // once terminated
+	var planned time.Duration // until the next look
 	before := g.left()
 	for {
 		select {
@@ -90,7 +91,7 @@ func (g *guardian) watch(p process, signals <-chan os.Signal) (failed error) {
 		}
 		left := g.left()
 		passed := before - left // negative after a renewal
-		g.paused = passed > 2*lookEvery || g.paused && passed >= 0
+		g.paused = passed > planned+lookEvery/2 || g.paused && passed >= 0
 		before = left
 		p.GoOn(g.keeperLimit())
 		if failed == nil && (lost == nil || left <= g.grace+g.reserve) {
@@ -101,7 +102,8 @@ func (g *guardian) watch(p process, signals <-chan os.Signal) (failed error) {
 		}
 		switch {
 		case failed == nil:
-			timer.Reset(min(lookEvery, left-g.grace-g.reserve))
+			planned = min(lookEvery, left-g.grace-g.reserve)
+			timer.Reset(planned)
 		case left <= g.reserve || time.Until(killAt) <= 0:
 			if err := p.Kill(); err != nil {
 				g.tell("the command could not be killed: %w", err)

@@ -100,7 +100,7 @@ func TestAStandbyThatSeesItsOnlyServerRestartIsOfferedBriefWithItsPrice(t *testi
 		time.AfterFunc(10*time.Second, w.Nodes[0].RestartEmpty)
 	})
 	assert.Empty(t, got.error)
-	assert.Regexp(t, `ends by itself; --restart-guard brief shortens it to 2s, but .* can get a rival\); still trying\n`, got.said)
+	assert.Regexp(t, `ends by itself; --restart-guard brief shortens it to 2s, but can admit a second holder .*\); still trying\n`, got.said)
 }
 
 func TestAJobIsNeverToldToWaitOutAPause(t *testing.T) {
