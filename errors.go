@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -195,7 +194,7 @@ func ownerAtGate(token string) string {
 		return "a caller that has waited longer"
 	}
 	owner := wire.OwnerOf(token)
-	if strconv.Quote(owner) != `"`+owner+`"` { // another client may have stored any bytes
+	if wire.Printable(owner) != owner { // another client may have stored any bytes
 		return keyname.Quote(owner)
 	}
 	return keyname.Shorten(owner)
@@ -255,8 +254,8 @@ func (e *QuorumError) outcome() string {
 	case e.advice != "":
 		return text + ": " + faults + " (" + e.advice + ")"
 	case e.class == ErrLost && e.Op != string(lease.OpResume): // to the holder, all these causes look alike
-		return text + ": " + faults + " (the key was gone before its time: it was deleted, evicted or released by force, " +
-			"or the server lost its data)"
+		return text + ": " + faults + " (the key was resumed elsewhere, or was gone before its time: " +
+			"it was deleted, evicted or released by force, or the server lost its data)"
 	case e.isTunable && mayBeBusy(e.Nodes[0].Err): // no other node can stand in for a busy one
 		return text + ": " + faults + " (if the server is only busy, raise WithNodeTimeout)"
 	default:

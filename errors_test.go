@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -31,7 +32,8 @@ func TestErrHeldAndErrNoQuorumAreErrNotAcquiredAndNoOtherClassIsAnother(t *testi
 }
 
 func TestTheTextOfAQuorumErrorNamesOperationReasonVotesAndNodes(t *testing.T) {
-	const gone = " (the key was gone before its time: it was deleted, evicted or released by force, or the server lost its data)"
+	const gone = " (the key was resumed elsewhere, or was gone before its time: " +
+		"it was deleted, evicted or released by force, or the server lost its data)"
 	ioTimeout := errors.New("i/o timeout")
 	for _, c := range []struct {
 		name string
@@ -132,4 +134,10 @@ func TestTheUnwrappedErrorsOfAQuorumErrorAreNeverNil(t *testing.T) {
 
 func TestASilentPrimaryOfAClusterMayBeBusy(t *testing.T) {
 	require.True(t, mayBeBusy(wire.Error("CLUSTERDOWN the primary of slot 1: no answer within 150ms")))
+}
+
+func TestAnOwnerIsQuotedOnlyIfItIsNotPrintable(t *testing.T) {
+	random := strings.Repeat("A", 22)
+	require.Equal(t, `CORP\anna`, ownerAtGate(`CORP\anna/`+random))
+	require.Equal(t, `"a\x1b[2J"`, ownerAtGate("a\x1b[2J/"+random))
 }

@@ -48,6 +48,9 @@ var smallestKeys = sync.OnceValue(func() *[Slots]int32 {
 	return &keys
 })
 
+// FixesSlot reports whether all keys with this prefix are in one slot.
+func FixesSlot(prefix string) bool { return tagged(prefix) }
+
 // KeysOf returns the keys of a SET, EXISTS, PTTL or script call, and nil for other commands.
 func KeysOf(command []any) (keys []string) {
 	var args []any

@@ -2,6 +2,7 @@ package lease
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -60,11 +61,16 @@ func (t *Table) doubtful(leases []*Lease, keys []string) []int {
 // lease would let a manual EXPIRE on one key end all other leases. keysOf returns the keys to ask for.
 func (t *Table) verify(leases []*Lease, lost time.Duration, keysOf func(*Lease) []string) {
 	for ; len(leases) > 0 && !t.nodes.IsClosed(); lost = 0 {
+		down := slices.DeleteFunc(slices.Clone(t.nodes.All()), func(n *nodeset.Node) bool { return !n.IsDown() })
+		var lacksAnswers atomic.Bool
 		var group errgroup.Group
 		group.SetLimit(64)
 		for i, l := range leases {
 			group.Go(func() error {
-				if l.verifyAll(keysOf(l), lost) {
+				switch answered, settled := l.verifyAll(keysOf(l), lost); {
+				case !answered:
+					lacksAnswers.Store(true)
+				case settled:
 					leases[i] = nil
 				}
 				return nil
@@ -74,6 +80,20 @@ func (t *Table) verify(leases []*Lease, lost time.Duration, keysOf func(*Lease) 
 		leases = slices.DeleteFunc(leases, func(l *Lease) bool { return l == nil })
 		if len(leases) > 0 {
 			t.sleep(watchPeriod / 2)
+			if len(down) > 0 && !lacksAnswers.Load() {
+				t.awaitAny(down)
+			}
+		}
+	}
+}
+
+// awaitAny waits until one of these nodes is back, but for 10 s at most. The other nodes would only repeat their answers,
+// and to ask them about thousands of leases several times a second would burden them throughout the outage.
+func (t *Table) awaitAny(down []*nodeset.Node) {
+	isBack := func(n *nodeset.Node) bool { return !n.IsDown() }
+	for limit := t.nodes.Now().Add(10 * time.Second); !limit.Over(t.nodes.Now()); {
+		if slices.ContainsFunc(down, isBack) || !t.sleep(watchPeriod/2) {
+			return
 		}
 	}
 }
@@ -95,16 +115,16 @@ func (l *Lease) keysInDoubt() (inDoubt []string) {
 }
 
 // verifyAll verifies each of the keys, and reports whether all are settled. It gives up as soon as too few nodes answer.
-func (l *Lease) verifyAll(keys []string, lost time.Duration) bool {
-	allSettled := true
+func (l *Lease) verifyAll(keys []string, lost time.Duration) (allAnswered, allSettled bool) {
+	allSettled = true
 	for _, key := range keys {
 		answered, settled := l.verify(key, lost)
 		if !answered {
-			return false
+			return false, false
 		}
 		allSettled = allSettled && settled
 	}
-	return allSettled
+	return true, allSettled
 }
 
 // verify shortens the validity of the lease to the time for which a quorum keeps key, and ends the lease if no time
@@ -132,7 +152,8 @@ func (l *Lease) verify(key string, lost time.Duration) (answered, settled bool) 
 		l.renewal.next, l.renewal.final = now, false
 		l.setTimer(now)
 		if until.Over(now) {
-			l.lose("a quorum no longer holds its token: the key was deleted, evicted or released by force")
+			l.lose("a quorum no longer holds its token: the key was deleted, evicted or released by force, " +
+				"or was resumed elsewhere, or has expired while this machine was paused")
 		}
 	}
 	holding := 0

@@ -43,7 +43,8 @@ func TestAVerificationKeepsALockWhoseKeyHasNoExpiry(t *testing.T) {
 		l := w.Hold("orders", time.Minute)
 		w.Nodes[0].Server().Del("orders")
 		w.Nodes[0].Store("orders", l.Token(), 0)
-		require.True(t, l.verifyAll([]string{"orders"}, 0))
+		_, settled := l.verifyAll([]string{"orders"}, 0)
+		require.True(t, settled)
 		require.NoError(t, l.Err())
 	})
 }
@@ -58,7 +59,8 @@ func TestAVerificationKeepsALockThatStillWaitsForItsRestore(t *testing.T) {
 			n.RestartEmpty()
 		}
 		time.Sleep(3 * time.Second)
-		require.True(t, l.verifyAll([]string{"orders"}, 0))
+		_, settled := l.verifyAll([]string{"orders"}, 0)
+		require.True(t, settled)
 		require.NoError(t, l.Err())
 	})
 }

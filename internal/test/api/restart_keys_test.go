@@ -11,6 +11,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/dropin"
+	"github.com/redlock-go/redlock/internal/test/fakenode"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -143,4 +144,25 @@ func TestSilentNodesDoNotConfirmALockThatWasFreed(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The first node has had the token restored and the second lacks it, so only the third can tell whether the key was freed.
+func TestAVerificationThatNeedsADeadNodeSparesTheOthersUntilItIsBack(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "orders", time.Hour)
+		time.Sleep(time.Minute)
+		w.Each(func(n *world.Node) { n.Server().Del("orders") })
+		w.Nodes[2].Refuse(fakenode.ErrRefused)
+		w.Nodes[2].Cut()
+		w.Nodes[0].RestartEmpty()
+		time.Sleep(3 * time.Second)
+		w.Nodes[1].Record()
+		time.Sleep(30 * time.Second)
+		require.InDelta(t, 3, len(w.Nodes[1].Commands("EVALSHA")), 1)
+		require.NoError(t, k.Err())
+
+		w.Nodes[2].Refuse(nil)
+		time.Sleep(2 * time.Second)
+		require.ErrorIs(t, k.Err(), redlock.ErrLost)
+	})
 }

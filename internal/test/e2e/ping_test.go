@@ -81,3 +81,16 @@ func TestPingFailsOnAServerInClusterModeWithoutSlots(t *testing.T) {
 	servers := redistest.ForTest(t, 1, "--cluster-enabled", "yes")
 	require.ErrorContains(t, openURLs(t, redistest.URLs(servers)).Ping(t.Context()), "CLUSTERDOWN")
 }
+
+func TestPingPassesOnTheOneServerOfAClusterThatHasTheSlotOfTheKeyPrefix(t *testing.T) {
+	t.Parallel()
+	passed := 0
+	for _, server := range redistest.ClusterForTest(t).Servers() {
+		l := openURLs(t, []string{server.Addr()}, redlock.WithKeyPrefix("{app}:"))
+		if l.Ping(t.Context()) == nil {
+			passed++
+			take(t, l, "orders")
+		}
+	}
+	require.Equal(t, 1, passed)
+}

@@ -40,13 +40,13 @@ func (n *Node) keyedPing(try int) *question {
 }
 
 // pingClusterMember pings a server in cluster mode that is used without following redirections. Locks work there only if it serves
-// all slots. If the Cluster has a single range of slots, any key shows whether this server serves it.
+// all their slots. If the Cluster has a single range of slots, or the prefix has a {tag}, any key shows whether it does.
 func (n *Node) pingClusterMember(try int, heed func(err error)) {
 	n.ping(newQuestion([]any{"cluster", "slots"}, nil), func(slots wire.Value, err error) {
 		switch {
 		case err != nil:
 			heed(err)
-		case len(slots.List) > 1:
+		case len(slots.List) > 1 && !wire.FixesSlot(n.Prefix):
 			heed(fmt.Errorf("is one server of a Cluster, and refuses the keys of the others: write %s, or give a ClusterClient to New",
 				wire.ClusterURL("")))
 		default:

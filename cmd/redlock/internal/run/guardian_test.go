@@ -435,3 +435,11 @@ func TestTheNodesAreNotBlamedForAPauseOfTheMachine(t *testing.T) {
 		assert.Contains(t, told[0], cause)
 	}
 }
+
+func TestAShortPauseIsNoticedToo(t *testing.T) {
+	told := inWatch(t, func(l *stubLock, p *stubProcess, g *guardian) {
+		time.AfterFunc(1500*time.Millisecond, func() { l.suspend(600 * time.Millisecond) })
+		require.Error(t, g.watch(p, nil))
+	})
+	assert.Contains(t, told[0], "redlock or its machine was paused")
+}
