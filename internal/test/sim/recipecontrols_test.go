@@ -24,8 +24,8 @@ var recipeControls = []control{
 	}}},
 	{name: "Do hides the failure of its function", rule: ResultIsTrue, mutations: []mutation{{
 		"do.go",
-		"errors.Join(err, lost)",
-		"lost",
+		`fmt.Errorf("%[2]w; the function returned: %[1]w", err, lost)`,
+		`fmt.Errorf("%w", lost)`,
 	}}},
 	{name: "TryDo hides that it skipped", rule: ResultIsTrue, mutations: []mutation{{
 		"do.go",
