@@ -26,7 +26,7 @@ func (t *Table) Verify(key string, tokens []string) {
 			}
 		}
 		for _, i := range t.doubtful(leases, keys) {
-			if answered, _ := leases[i].verify(keys[i], 0); !answered {
+			if answers, _ := leases[i].verify(keys[i], 0); answers < t.nodes.Quorum {
 				return
 			}
 		}
@@ -67,11 +67,11 @@ func (t *Table) verify(leases []*Lease, lost time.Duration, keysOf func(*Lease) 
 		group.SetLimit(64)
 		for i, l := range leases {
 			group.Go(func() error {
-				switch answered, settled := l.verifyAll(keysOf(l), lost); {
-				case !answered:
-					lacksAnswers.Store(true)
+				switch answers, settled := l.verifyAll(keysOf(l), lost); {
 				case settled:
 					leases[i] = nil
+				case answers < max(t.nodes.Quorum, t.nodes.Len()-len(down)): // a node that is only slow may settle it soon
+					lacksAnswers.Store(true)
 				}
 				return nil
 			})
@@ -115,31 +115,31 @@ func (l *Lease) keysInDoubt() (inDoubt []string) {
 }
 
 // verifyAll verifies each of the keys, and reports whether all are settled. It gives up as soon as too few nodes answer.
-func (l *Lease) verifyAll(keys []string, lost time.Duration) (allAnswered, allSettled bool) {
-	allSettled = true
+func (l *Lease) verifyAll(keys []string, lost time.Duration) (fewestAnswers int, allSettled bool) {
+	fewestAnswers, allSettled = l.nodes.Len(), true
 	for _, key := range keys {
-		answered, settled := l.verify(key, lost)
-		if !answered {
-			return false, false
+		answers, settled := l.verify(key, lost)
+		if answers < l.nodes.Quorum {
+			return answers, false
 		}
-		allSettled = allSettled && settled
+		fewestAnswers, allSettled = min(fewestAnswers, answers), allSettled && settled
 	}
-	return true, allSettled
+	return fewestAnswers, allSettled
 }
 
 // verify shortens the validity of the lease to the time for which a quorum keeps key, and ends the lease if no time
-// is left. answered is false if too few nodes have answered. settled is false if the lease lives on only because a silent node
+// is left. answers is how many nodes have answered. settled is false if the lease lives on only because a silent node
 // may have its token: if A has had the token restored and B lacks it, only C can tell whether the key was freed by force.
-func (l *Lease) verify(key string, lost time.Duration) (answered, settled bool) {
+func (l *Lease) verify(key string, lost time.Duration) (answers int, settled bool) {
 	l.mu.Lock()
 	start, believed, ended := l.nodes.Now(), l.until, l.stage != held
 	l.mu.Unlock()
 	if ended {
-		return true, true
+		return l.nodes.Len(), true
 	}
 	readings, err := l.nodes.InspectAs(l.nodes.Context(), key, l.Token())
 	if err != nil { // the nodes have been shut down
-		return true, true
+		return l.nodes.Len(), true
 	}
 	until := start.Add(l.keptFor(readings.ByNode, start, believed.Left(start), lost))
 
@@ -163,7 +163,7 @@ func (l *Lease) verify(key string, lost time.Duration) (answered, settled bool) 
 		}
 	}
 	settled = l.stage != held || holding >= l.nodes.Quorum || readings.Answered() == l.nodes.Len()
-	return readings.Answered() >= l.nodes.Quorum, settled
+	return readings.Answered(), settled
 }
 
 // keptFor returns for how long a quorum keeps the token, counted from start. valid is the validity that the lease

@@ -166,3 +166,24 @@ func TestAVerificationThatNeedsADeadNodeSparesTheOthersUntilItIsBack(t *testing.
 		require.ErrorIs(t, k.Err(), redlock.ErrLost)
 	})
 }
+
+// The fifth node is dead, but the fourth is only slow, and its answer settles the matter before the next restart hides it.
+func TestAVerificationAsksASlowNodeAgainWhileAnotherIsDead(t *testing.T) {
+	world.Run(t, 5, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "orders", time.Hour)
+		time.Sleep(time.Minute)
+		w.Each(func(n *world.Node) { n.Server().Del("orders") })
+		w.Nodes[4].Refuse(fakenode.ErrRefused)
+		w.Nodes[4].Cut()
+		w.Nodes[0].RestartEmpty()
+		time.Sleep(990 * time.Millisecond)
+		w.Nodes[3].Hang()
+		time.AfterFunc(250*time.Millisecond, w.Nodes[3].Resume)
+		for _, n := range w.Nodes[1:3] {
+			time.Sleep(5 * time.Second)
+			n.RestartEmpty()
+		}
+		time.Sleep(time.Minute)
+		require.ErrorIs(t, k.Err(), redlock.ErrLost)
+	})
+}
