@@ -34,7 +34,7 @@ type guardian struct {
 	tell    func(format string, args ...any)
 	stopped atomic.Bool // the command was stopped, and must not go on
 	asked   bool        // somebody wants us to end
-	paused  bool        // this process has stood still since the last renewal
+	paused  bool        // this process has stood still since the last renewal, for longer than it has run since
 	ready   time.Time   // when the command has had time to set up its signal handlers
 
 	maxHold time.Duration // 0: no limit
@@ -73,6 +73,7 @@ func (g *guardian) watch(p process, signals <-chan os.Signal) (failed error) {
 	defer timer.Stop()
 	var killAt time.Time      // once terminated
 	var planned time.Duration // until the next look
+	var stood time.Duration   // the length of the pauses, less the time that renewals have had since
 	before := g.left()
 	for {
 		select {
@@ -91,8 +92,15 @@ func (g *guardian) watch(p process, signals <-chan os.Signal) (failed error) {
 		}
 		left := g.left()
 		passed := before - left // negative after a renewal
-		g.paused = passed > planned+lookEvery/2 || g.paused && passed >= 0
-		before = left
+		switch {
+		case passed > planned+lookEvery/2:
+			stood += passed - planned
+		case passed >= 0:
+			stood = max(0, stood-passed)
+		default:
+			stood = 0
+		}
+		g.paused, before = stood > 0, left
 		p.GoOn(g.keeperLimit())
 		if failed == nil && (lost == nil || left <= g.grace+g.reserve) {
 			failed, lost = g.failure(left), nil

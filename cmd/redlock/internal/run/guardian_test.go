@@ -438,8 +438,17 @@ func TestTheNodesAreNotBlamedForAPauseOfTheMachine(t *testing.T) {
 
 func TestAShortPauseIsNoticedToo(t *testing.T) {
 	told := inWatch(t, func(l *stubLock, p *stubProcess, g *guardian) {
-		time.AfterFunc(1500*time.Millisecond, func() { l.suspend(600 * time.Millisecond) })
+		time.AfterFunc(13500*time.Millisecond, func() { l.suspend(600 * time.Millisecond) })
 		require.Error(t, g.watch(p, nil))
 	})
 	assert.Contains(t, told[0], "redlock or its machine was paused")
+}
+
+// After the pause, the nodes have had 12 s in which to renew the lock.
+func TestAnOutageIsNotBlamedOnAShortPauseLongBefore(t *testing.T) {
+	told := inWatch(t, func(l *stubLock, p *stubProcess, g *guardian) {
+		time.AfterFunc(1500*time.Millisecond, func() { l.suspend(600 * time.Millisecond) })
+		require.Error(t, g.watch(p, nil))
+	})
+	assert.Contains(t, told[0], "the nodes have not renewed it")
 }
