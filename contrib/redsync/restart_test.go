@@ -79,7 +79,8 @@ func TestCallsWaitOutEveryRestartWithAnyNumberOfPools(t *testing.T) {
 						_, err := m.Unlock()
 						require.NoError(t, err)
 					}
-					require.Equal(t, restarts, strings.Count(logged.String(), "REDSYNC_RESTART_GUARD=off"), logged)
+					require.Equal(t, restarts, strings.Count(logged.String(), "new locks must wait"), logged)
+					require.Equal(t, 1, strings.Count(logged.String(), "REDSYNC_RESTART_GUARD=off"), "only for servers that may be new")
 				})
 			})
 		}
