@@ -6,7 +6,7 @@
 // The files:
 //
 //   - checkup.go asks one node and collects facts; readers.go adds those about shared locks.
-//   - findings.go, noderules.go, sentinelrules.go and userules.go turn facts into findings. They are pure.
+//   - findings.go, noderules.go, restartrules.go, sentinelrules.go and userules.go turn facts into findings. They are pure.
 //   - report.go has the result, for people and programs.
 //
 // The package knows no lock, no vote and no connection. It reaches a node through [Node]. The

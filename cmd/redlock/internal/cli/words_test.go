@@ -21,7 +21,7 @@ func TestOnlyTheVerbatimPartOfAnErrorKeepsItsWords(t *testing.T) {
 // These files have the advice that nodes and refusals come with, whatever the caller has passed.
 func TestTheLibrarysAdviceNamesNoGoAPI(t *testing.T) {
 	for _, name := range []string{
-		"errors.go", "pause.go", "check/userules.go", "check/noderules.go", "internal/lock/lease/end.go",
+		"errors.go", "pause.go", "check/userules.go", "check/restartrules.go", "check/noderules.go", "internal/lock/lease/end.go",
 		"internal/wire/advice.go", "internal/wire/scripting.go", "internal/transport/internal/handshake/greeting.go",
 	} {
 		for _, text := range textsIn(t, filepath.Join("../../../..", name)) {

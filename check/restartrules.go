@@ -1,0 +1,122 @@
+package check
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+)
+
+// These rules are about restarts, and about the votes that the guard withholds.
+
+func (s *survey) noRunID(f *facts) remark {
+	if f.Err != nil || !f.hidesRun() || f.seen.Silent || f.seen.Denied || f.sameAnswer() != "" {
+		return remark{}
+	}
+	const fact = "does not report a run_id, so restarts and duplicate addresses go unnoticed"
+	advice := "use a server that reports one in INFO, such as Redis, Valkey or Memurai"
+	switch {
+	case f.info != nil:
+		advice = cmp.Or(ifDenied(f.info, "allow INFO"), "INFO ended with: "+cleanError(f.info))
+	case f.RunID != unknown:
+		advice = clean(f.seen.Unguarded)
+	}
+	if f.isDurable() {
+		return warning(fact+"; %s", advice)
+	}
+	return critical(fact+", and it is not known to fsync every write: "+
+		"after a restart it may grant a lock that is still held; %s", advice)
+}
+
+// hidesRun reports whether the guard lacks the node's run_id. In a cluster it does so even if one primary tells its own.
+func (f *facts) hidesRun() bool { return f.RunID == unknown || f.seen.Unguarded != "" }
+
+func (s *survey) noUptime(f *facts) remark {
+	if f.hidesRun() || f.Uptime >= 0 || s.GuardOff {
+		return remark{}
+	}
+	return warning("tells its run_id but not its uptime, so every new client takes it for just started, and ignores its " +
+		"vote for a TTL: use a server whose INFO has uptime_in_seconds")
+}
+
+// isDurable reports whether a node is known to keep every write through a power cut.
+func (f *facts) isDurable() bool { return f.Persistence == fsyncAlways && !f.pausesFsync }
+
+func (s *survey) forgetsOnRestart(f *facts) remark {
+	fact := "loses keys in a restart because it does not fsync every write"
+	advice := "appendonly yes with appendfsync always"
+	if f.pausesFsync {
+		fact += " (" + noFsyncOnRewrite + " is on)"
+		advice += " and " + noFsyncOnRewrite + " no"
+	}
+	advice += ", which slows every write; turn appendonly on with CONFIG SET before you put it in the config file, or a restart drops all data"
+	switch {
+	case f.Persistence == unknown || f.isDurable():
+		return remark{}
+	case s.GuardOff:
+		return critical("%s, and GuardOff ignores that: use GuardAuto, or %s", fact, advice)
+	case f.hidesRun() && !f.seen.Denied:
+		return critical("%s, and the restart guard cannot notice it without a run_id: use %s", fact, advice)
+	}
+	return info("%s; the restart guard handles this", fact)
+}
+
+// voteWithheld is about votes withheld by the restart guard, except those of young nodes.
+func (s *survey) voteWithheld(f *facts) remark {
+	switch {
+	case f.seen.Barred != "":
+		return critical("%s", oneLine(f.seen.Barred, 1000))
+	case f.seen.Silent && !s.GuardOff:
+		return critical("told its run_id before but does not any more, so it may have restarted: "+
+			"it has no vote until it tells it again%s", ifDenied(f.info, "; allow INFO"))
+	case f.seen.RanAhead >= 0 && f.seen.RanAhead < max(youngAge, s.MaxTTL):
+		return warning("its clock ran ahead %v ago, so keys may have expired early: "+
+			"it keeps its vote; correct its clock (chrony: maxslewrate 1000), "+
+			"unless a TTL was changed by hand", clock.Rounded(f.seen.RanAhead))
+	}
+	return remark{}
+}
+
+// youngAge is the uptime below which a node is reported. WithMaxTTL can raise it.
+const youngAge = time.Minute
+
+// age returns how long ago a node started. young reports whether this was recent.
+func (s *survey) age(f *facts) (age time.Duration, young bool) {
+	age = f.Uptime
+	if f.seen.Restarted >= 0 && (age < 0 || f.seen.Restarted < age) {
+		age = f.seen.Restarted
+	}
+	return age, age >= 0 && age < max(youngAge, s.MaxTTL)
+}
+
+func (s *survey) restartedRecently(f *facts) remark {
+	age, young := s.age(f)
+	if !young {
+		return remark{}
+	}
+	all := s.count(func(f *facts) bool { _, young := s.age(f); return young }) == len(s.nodes)
+	what, weigh := "was started %v ago: ", warning
+	if f.seen.Restarted >= 0 {
+		what = "restarted %v ago, while this process ran: "
+	}
+	if all {
+		weigh = info
+	}
+	return weigh(what+s.guardsAnswer(f), clock.Rounded(age))
+}
+
+// guardsAnswer says whether a young node votes, and why.
+func (s *survey) guardsAnswer(f *facts) string {
+	switch {
+	case f.loading || answered(f.set, "LOADING"):
+		return "it is still loading its data, and cannot vote before it has finished; check again then"
+	case s.GuardOff:
+		return "it votes (GuardOff), even if it lost keys that are held"
+	case f.hidesRun() && !f.seen.Silent && !f.seen.Denied:
+		return "it votes, since it does not tell its run_id, even if it lost keys that are held"
+	case s.GuardBrief:
+		return "it votes after 2s (GuardBrief), which holders have to restore their keys"
+	}
+	return "it has no vote until it has run for one TTL (or WithMaxTTL); " +
+		"that ends by itself, but find out why it restarted unless it is new"
+}
