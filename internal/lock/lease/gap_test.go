@@ -156,6 +156,18 @@ func TestALockIsLostOnlyIfARivalMayHaveHadAQuorumOfItsRestartedNodes(t *testing.
 			s.restore(2, foundFree)
 			s.renewOn(0, 1, 2)
 		}, nil},
+		{"after a renewal has cleared the lock, one of the two restarts again", func(s restartStory) {
+			s.restartedTogether(0, 1)
+			s.nodes.Guard.Heard(2, *s.now)
+			s.renewOn(0, 1, 2)
+			s.pass(5 * time.Second)
+			s.meet(0, 0)
+			s.restore(0, foundFree)
+		}, nil},
+		{"under GuardBrief, no news of the distant node can clear it", func(s restartStory) {
+			s.nodes.Guard.Brief = true
+			s.restartedTogether(0, 1)
+		}, ErrLost},
 		{"the distant node tells that it has restarted too", func(s restartStory) {
 			s.restartedTogether(0, 1)
 			s.meet(2, 5*time.Second)

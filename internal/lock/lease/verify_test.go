@@ -64,3 +64,13 @@ func TestAVerificationKeepsALockThatStillWaitsForItsRestore(t *testing.T) {
 		require.NoError(t, l.Err())
 	})
 }
+
+func TestAQuorumWithTheTokenSettlesAVerificationWithoutTheLastNode(t *testing.T) {
+	InWorld(t, 3, func(t *testing.T, w *World) {
+		l := w.Hold("orders", time.Minute)
+		w.Nodes[2].Hang()
+		answers, settled := l.verify("orders", 0)
+		require.Equal(t, 2, answers)
+		require.True(t, settled)
+	})
+}

@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/transport/slotdate"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // state describes a server with 1,000 bytes that has run for 1,000 s, and has the same keys in two databases.
@@ -56,11 +58,12 @@ func TestLaterReadingsJudgeByTheLatestEvictions(t *testing.T) {
 	}
 	for s, steps := range map[state][]step{
 		{policy: "allkeys-random", used: 500}: {
-			{0, 7, false}, {Period, 8, true}, {time.Second, 8, true}, {Period, 8, false}, {Period, 1, true},
+			{0, 7, false}, {Period, 8, true}, {time.Second, 8, true}, {Period, 8, false}, {time.Second, 9, true},
+			{Period, 1, true},
 		},
 		{policy: "allkeys-lru", used: 1000, keys: 500}: {
 			{0, 0, false}, {Period, 100, false}, {Period, 201, true}, {time.Second, 201, true}, {Period, 202, false},
-			{time.Second, 203, false},
+			{time.Second, 203, false}, {time.Second, 243, false}, {time.Second, 283, true},
 		},
 	} {
 		b, now := new(Book), clock.Now()
@@ -77,4 +80,18 @@ func TestACacheThatIsTooBusyForALongLockSaysSo(t *testing.T) {
 	b.Saw(clock.Now(), state{policy: "allkeys-lru", used: 1000, keys: 500, evicted: 1000}.server())
 	require.NoError(t, b.Danger("", "orders", time.Minute))
 	require.ErrorContains(t, b.Danger("", "orders", time.Hour), "a lock within 1h0m0s: shorten the TTL or hold")
+}
+
+func TestEachKeyOfAClusterIsJudgedByItsOwnServer(t *testing.T) {
+	full, sound := state{policy: "volatile-ttl", used: 1000}.server(), state{policy: "noeviction", used: 1000}.server()
+	full.Slots, sound.Slots = []slotdate.Range{{First: 0, Last: 99}}, []slotdate.Range{{First: 100, Last: wire.Slots - 1}}
+	var b Book
+	b.Saw(clock.Now(), full, sound)
+	require.Error(t, b.Danger("", wire.KeyIn(99), time.Second))
+	require.NoError(t, b.Danger("", wire.KeyIn(100), time.Second))
+	require.NoError(t, b.Danger("", "", time.Second), "some keys are safe")
+	require.Error(t, b.AnyDanger(time.Second))
+
+	b.Saw(clock.Now(), sound)
+	require.False(t, b.MayEvict())
 }
