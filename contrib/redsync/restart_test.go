@@ -207,7 +207,7 @@ func TestThePauseBlocksOnlySoManyCalls(t *testing.T) {
 					defer blocked.Add(-1)
 					_ = rs.NewMutex(fmt.Sprint("job", i)).LockContext(ctx)
 				})
-				time.Sleep(200 * time.Microsecond) // 5,000 calls a second
+				time.Sleep(time.Millisecond) // a call counts as waiting only once its first round has failed
 			}
 			time.Sleep(10 * time.Millisecond)
 			require.EqualValues(t, c.most, blocked.Load(), "%+v", c)
