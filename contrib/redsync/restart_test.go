@@ -87,6 +87,23 @@ func TestCallsWaitOutEveryRestartWithAnyNumberOfPools(t *testing.T) {
 	}
 }
 
+func TestCallsWaitOutTheRestartOfAServerThatWasFull(t *testing.T) {
+	defaultLog(t)
+	onOneNode(t, func(t *testing.T, node *redlocktest.Node) {
+		m := over(t, node.Client()).NewMutex("job")
+		require.NoError(t, cycle(m))
+		node.Fail("OOM command not allowed when used memory > 'maxmemory'.")
+		for range 3 {
+			require.ErrorContains(t, m.TryLock(), "OOM")
+		}
+		node.Fail("")
+		node.RestartEmpty()
+		begin := time.Now()
+		require.NoError(t, m.TryLock())
+		requireElapsed(t, begin, expiry)
+	})
+}
+
 func TestAHeldLockOutlivesThePauseAfterARestart(t *testing.T) {
 	defaultLog(t)
 	onOneNode(t, func(t *testing.T, node *redlocktest.Node) {

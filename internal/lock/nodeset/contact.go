@@ -161,10 +161,13 @@ func (s *Set) QuorumAt(r guard.Request, now clock.Instant, afterRestarts bool) (
 	for i, n := range s.nodes {
 		id := n.Identity()
 		hidesRun := id.Silent && id.Runs > 0
-		if !n.Introduced() || n.Err() != nil || hidesRun || s.Guard.Barred(i, r) != nil {
+		if !n.Introduced() || n.IsDown() || hidesRun || s.Guard.SameServer(i) != nil || s.Guard.Barred(i, r) != nil {
 			continue
 		}
+		// A young node counts even if it seems to refuse locks. It may have refused them before its restart or failover, and
+		// it is sent no acquire that could show that it takes them again.
 		switch wait := s.Guard.VotesIn(i, r, now); {
+		case wait <= 0 && n.Stats().Refusing != nil:
 		case afterRestarts || id.Runs <= 1:
 			waits = append(waits, wait)
 		case wait <= 0:
