@@ -13,6 +13,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock/chance"
 	"github.com/redlock-go/redlock/internal/lock/deadtoken"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/wire"
 	"github.com/redlock-go/redlock/internal/wire/keyname"
@@ -41,9 +42,9 @@ type config struct {
 	secrets        []address.Secrets // for each URL, or nil; only the tools set them
 	trace          Trace
 	logger         *slog.Logger
-	onPause        func(left time.Duration) // replaces the log's line about a pause; only the tools set it
-	isAdapter      bool                     // see dropin.go
-	nilArgument    string                   // the option that was given a nil pointer
+	onPause        seam.TellPause // replaces the log's line about a pause; only the tools set it
+	isAdapter      bool           // see dropin.go
+	nilArgument    string         // the option that was given a nil pointer
 
 	dead *deadtoken.Record // see scheduled_holder.go
 

@@ -141,7 +141,7 @@ func (l *Locker) announcePause(q *request, patience time.Duration) {
 	switch {
 	case l.observer.announcedRun.Swap(run) == run:
 	case l.cfg.onPause != nil:
-		l.cfg.onPause(left)
+		l.cfg.onPause(left, l.adviceForTests())
 	default: // even without WithLogger, because a test that seems to hang has no other clue
 		shieldedLogger(cmp.Or(l.cfg.logger, slog.Default())).Warn(fmt.Sprintf(
 			"redlock: new locks must wait %v, until Redis has run for a TTL: it has just started or failed over, "+

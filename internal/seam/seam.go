@@ -39,8 +39,8 @@ var (
 	AsJob func(*jobretry.Call) any
 
 	// OnPause returns a redlock.Option that replaces the line in the log about a long wait for young nodes. tell is called once,
-	// on the goroutine of the first such call, with the time until a quorum votes.
-	OnPause func(tell func(left time.Duration)) any
+	// on the goroutine of the first such call.
+	OnPause func(tell TellPause) any
 
 	// WithClocks returns a redlock.Option that replaces the clock for elapsed time, and that for the time of day.
 	WithClocks func(now func() clock.Instant, wallClock func() time.Time) any
@@ -60,3 +60,6 @@ var (
 	// Scripts are the scripts that a Locker loads on its nodes.
 	Scripts wire.Scripts
 )
+
+// TellPause gets the time until a quorum votes. advice is a clause for the end of the line, or "" if the library has none.
+type TellPause func(left time.Duration, advice string)

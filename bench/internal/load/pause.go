@@ -37,7 +37,7 @@ type guardPause struct {
 
 // announcement returns the option by which a locker tells of its wait.
 func (p *guardPause) announcement() redlock.Option {
-	return seam.OnPause(func(left time.Duration) {
+	return seam.OnPause(func(left time.Duration, _ string) {
 		p.told.Do(func() { p.tell(left + voteSpread) })
 	}).(redlock.Option)
 }

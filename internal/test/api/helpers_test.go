@@ -86,7 +86,7 @@ func (b *logbook) count(part string) int { return strings.Count(b.String(), part
 func (b *logbook) logger() *slog.Logger { return slog.New(slog.NewTextHandler(b, nil)) }
 
 // unlogged keeps the line about a wait for young nodes out of the output of the tests.
-var unlogged = seam.OnPause(func(time.Duration) {}).(redlock.Option)
+var unlogged = seam.OnPause(func(time.Duration, string) {}).(redlock.Option)
 
 // closeAndDrain closes a client at the end of the test, and then waits for d, because its dials must end before the
 // bubble does.

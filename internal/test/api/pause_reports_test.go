@@ -133,13 +133,14 @@ func TestThePauseIsLoggedByTheDefaultLoggerUnlessSomebodyElseTakesIt(t *testing.
 	defer log.SetOutput(log.Writer())
 	defer slog.SetDefault(slog.Default())
 	var told []time.Duration
+	tool := seam.OnPause(func(left time.Duration, _ string) { told = append(told, left) }).(redlock.Option)
 	for name, c := range map[string]struct {
 		opts  []redlock.Option
 		lines int
 	}{
 		"no option":  {nil, 1},
 		"WithLogger": {[]redlock.Option{redlock.WithLogger(new(logbook).logger())}, 0},
-		"a tool":     {[]redlock.Option{seam.OnPause(func(left time.Duration) { told = append(told, left) }).(redlock.Option)}, 0},
+		"a tool":     {[]redlock.Option{tool}, 0},
 	} {
 		runYoung(t, 1, func(t *testing.T, w *world.World) {
 			var book logbook

@@ -25,7 +25,7 @@ var (
 )
 
 // unannounced keeps the line about a long wait for young nodes out of the tests' output.
-var unannounced = seam.OnPause(func(time.Duration) {}).(redlock.Option)
+var unannounced = seam.OnPause(func(time.Duration, string) {}).(redlock.Option)
 
 // soon is how long to wait for what must happen. Only a test that fails waits so long.
 const soon = 30 * time.Second

@@ -158,7 +158,9 @@ func (l *locker) open() {
 	}
 	clocks := seam.WithClocks(l.machine.Now, l.machine.Today).(redlock.Option)
 	chance := seam.WithChance(timedChance{}).(redlock.Option)
-	onPause := seam.OnPause(func(left time.Duration) { l.log.add(l.owner(), "waits %v for young nodes", left) }).(redlock.Option)
+	onPause := seam.OnPause(func(left time.Duration, _ string) {
+		l.log.add(l.owner(), "waits %v for young nodes", left)
+	}).(redlock.Option)
 	options := []redlock.Option{redlock.WithOwner(l.owner()), clocks, chance, onPause}
 	if l.plan.isTight() {
 		options = append(options, seam.WithoutSlew.(redlock.Option))

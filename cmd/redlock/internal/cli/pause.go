@@ -19,11 +19,10 @@ type Pause struct {
 
 // Option returns the option by which a Locker announces a pause to p. tell then gets the line for people.
 func (p *Pause) Option(tell func(line string)) redlock.Option {
-	return seam.OnPause(func(left time.Duration) {
+	return seam.OnPause(func(left time.Duration, advice string) {
 		p.end.Store(new(time.Now().Add(left)))
 		tell(Words(fmt.Sprintf("redlock: new locks must wait %v, until Redis has run for one --ttl (or --max-ttl): it has just "+
-			"started or failed over, and may have forgotten locks that are still held; only in tests, avoid this with "+
-			"--restart-guard off", left.Round(time.Second))))
+			"started or failed over, and may have forgotten locks that are still held%s", left.Round(time.Second), advice)))
 	}).(redlock.Option)
 }
 
