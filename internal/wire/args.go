@@ -258,7 +258,7 @@ func FenceName(key string) string { return beside(key, FenceSuffix) }
 // beside names a key in the cluster slot of another key. The first {tag} in the other key decides
 // the slot.
 func beside(key, suffix string) string {
-	if tagged(key) {
+	if HasTag(key) {
 		return key + suffix
 	}
 	return "{" + key + "}" + suffix
@@ -266,7 +266,7 @@ func beside(key, suffix string) string {
 
 // besideOnly is beside for a name that x and {x} must not share: a key with a hash tag gets one more colon.
 func besideOnly(key, suffix string) string {
-	if tagged(key) {
+	if HasTag(key) {
 		key += ":"
 	}
 	return beside(key, suffix)
@@ -274,7 +274,7 @@ func besideOnly(key, suffix string) string {
 
 // appendBeside appends the result of [beside] to b as an argument, without allocating it.
 func appendBeside(b []byte, key, suffix string) []byte {
-	if tagged(key) {
+	if HasTag(key) {
 		b = appendHead(b, '$', int64(len(key)+len(suffix)))
 		b = append(append(b, key...), suffix...)
 	} else {
@@ -284,7 +284,8 @@ func appendBeside(b []byte, key, suffix string) []byte {
 	return append(b, "\r\n"...)
 }
 
-func tagged(key string) bool {
+// HasTag reports whether a key has a {tag}. If a prefix has one, all keys with that prefix are in one slot.
+func HasTag(key string) bool {
 	_, after, found := strings.Cut(key, "{")
 	return found && strings.Index(after, "}") > 0
 }

@@ -13,7 +13,7 @@ const Slots = 16384
 
 // Slot returns the slot of a key: the CRC-16 (XMODEM) of its first {tag}, or of the whole key if it has none.
 func Slot(key string) int {
-	if tagged(key) {
+	if HasTag(key) {
 		_, key, _ = strings.Cut(key, "{")
 		key, _, _ = strings.Cut(key, "}")
 	}
@@ -47,9 +47,6 @@ var smallestKeys = sync.OnceValue(func() *[Slots]int32 {
 	}
 	return &keys
 })
-
-// FixesSlot reports whether all keys with this prefix are in one slot.
-func FixesSlot(prefix string) bool { return tagged(prefix) }
 
 // KeysOf returns the keys of a SET, EXISTS, PTTL or script call, and nil for other commands.
 func KeysOf(command []any) (keys []string) {
@@ -120,7 +117,7 @@ func ColocatedName(key, name string) string {
 }
 
 // isAway reports whether the side keys of a key lie in other slots than the key.
-func isAway(key string) bool { return strings.Contains(key, "}") && !tagged(key) }
+func isAway(key string) bool { return strings.Contains(key, "}") && !HasTag(key) }
 
 // WithoutSlot undoes [Colocated] for a name, or for the key in a wake-up.
 func WithoutSlot(text string) string {

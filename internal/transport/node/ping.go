@@ -46,7 +46,7 @@ func (n *Node) pingClusterMember(try int, heed func(err error)) {
 		switch {
 		case err != nil:
 			heed(err)
-		case len(slots.List) > 1 && !wire.FixesSlot(n.Prefix):
+		case len(slots.List) > 1 && !wire.HasTag(n.Prefix):
 			heed(fmt.Errorf("is one server of a Cluster, and refuses the keys of the others: write %s, or give a ClusterClient to New",
 				wire.ClusterURL("")))
 		default:
