@@ -68,8 +68,12 @@ type Set struct {
 
 // New makes a Set. It does not connect, and calls no hook, before its workers are started.
 func New(cfg Config, endpoints []transport.Endpoint) *Set {
+	names := make([]string, len(endpoints))
+	for i, e := range endpoints {
+		names[i] = e.Name
+	}
 	s := &Set{
-		Quorum: cfg.Quorum, Guard: newGuard(cfg, endpoints), Pulse: pulse.New(cfg.Now),
+		Quorum: cfg.Quorum, Guard: guard.New(cfg.Guard, names, cfg.Now()), Pulse: pulse.New(cfg.Now),
 		Chance: cfg.Chance, cfg: cfg, idle: make(chan struct{}),
 	}
 	s.Pulse.Yield = func() { cfg.Chance.Yield(chance.NoNode) }
@@ -80,14 +84,6 @@ func New(cfg Config, endpoints []transport.Endpoint) *Set {
 		s.nodes = append(s.nodes, newNode(s, i, e))
 	}
 	return s
-}
-
-func newGuard(cfg Config, endpoints []transport.Endpoint) *guard.Guard {
-	names := make([]string, len(endpoints))
-	for i, e := range endpoints {
-		names[i] = e.Name
-	}
-	return guard.New(cfg.Guard, names, cfg.Now())
 }
 
 func (s *Set) Len() int { return len(s.nodes) }
