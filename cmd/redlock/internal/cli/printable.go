@@ -2,9 +2,6 @@ package cli
 
 import (
 	"strconv"
-	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/redlock-go/redlock/internal/config/textfile"
 )
@@ -16,8 +13,7 @@ func Printable(text string) string {
 	if runes := []rune(text); len(runes) > printableRunes {
 		text = string(runes[:printableRunes]) + "…"
 	}
-	control := func(r rune) bool { return !unicode.IsPrint(r) }
-	if text == "" || textfile.HasInvisible(text) || !utf8.ValidString(text) || strings.ContainsFunc(text, control) {
+	if text == "" || textfile.HasInvisible(text) || textfile.Printable(text) != text {
 		return strconv.Quote(text)
 	}
 	return text
