@@ -16,11 +16,11 @@ func (c *Child) awaitBackground() {
 	quiet := time.After(quietWait)
 	pause, deadLooks := time.Millisecond, 0
 	for {
-		reapGroup(c.pgid)
+		lives := reapGroup(c.pgid)
 		empty := isEmpty(c.pgid)
 		// A zombie stays in the group until its parent waits for it. One look for living processes is not enough, because it
 		// misses a child whose parent has forked and exited during the look.
-		if !empty && isDead(c.pgid) {
+		if !lives && !empty && isDead(c.pgid) {
 			pause = lookForGroup
 			deadLooks++
 		} else {

@@ -60,16 +60,19 @@ func leftTo(killed bool) syscall.Signal {
 func (c *Child) lookForGroup() (gone, killed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.gone {
-		reapGroup(c.pgid)
+	if !c.gone && !reapGroup(c.pgid) {
 		c.gone = isGone(c.pgid)
 	}
 	return c.gone, c.killed
 }
 
-// reapGroup waits for the dead orphans in a group. They are our children if we are the first process of a container.
-func reapGroup(pgid int) {
-	for pid := 1; pid > 0; pid, _ = syscall.Wait4(-pgid, nil, syscall.WNOHANG, nil) {
+// reapGroup waits for the dead orphans in a group. They are our children if we adopt orphans, or are the first process of a
+// container. It reports whether such a child still lives, which saves the caller a look at every process of the machine.
+func reapGroup(pgid int) (lives bool) {
+	for {
+		if pid, _ := syscall.Wait4(-pgid, nil, syscall.WNOHANG, nil); pid <= 0 {
+			return pid == 0
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -49,6 +50,10 @@ func isMarked(pid int, mark string) bool {
 	return bytes.Contains(append([]byte{0}, environment...), []byte("\x00"+mark+"\x00"))
 }
 
+// readers are reused, because a look reads the environment of every process. With a new buffer for each, the garbage
+// collector would take most of the time of a look.
+var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, 64<<10) }}
+
 // environmentOf reads an environment of usual size in one piece, because an exec would cut off the further ones.
 func environmentOf(pid int) ([]byte, error) {
 	file, err := os.Open(fmt.Sprintf("/proc/%d/environ", pid))
@@ -56,7 +61,10 @@ func environmentOf(pid int) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = file.Close() }()
-	return io.ReadAll(bufio.NewReaderSize(file, 64<<10))
+	reader := readers.Get().(*bufio.Reader)
+	defer readers.Put(reader)
+	reader.Reset(file)
+	return io.ReadAll(reader)
 }
 
 // hasNoEnvironment tells a process that really has none from one that is in an exec, or has just finished it.

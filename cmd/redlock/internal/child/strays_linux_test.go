@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -35,6 +36,39 @@ func TestAProcessWithoutAnEnvironmentIsNotWaitedFor(t *testing.T) {
 	require.False(t, isMarked(bare.Process.Pid, "MARK=1"))
 	require.True(t, hasNoEnvironment(bare.Process.Pid))
 	require.False(t, hasNoEnvironment(os.Getpid()))
+}
+
+func TestReadingAnEnvironmentNeedsNoNewBuffer(t *testing.T) {
+	daemon := exec.Command("/bin/sleep", "100")
+	daemon.Env = []string{"MARK=1"}
+	require.NoError(t, daemon.Start())
+	t.Cleanup(func() { _, _ = daemon.Process.Kill(), daemon.Wait() })
+	require.True(t, isMarked(daemon.Process.Pid, "MARK=1"))
+	const looks = 1000
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range looks {
+		isMarked(daemon.Process.Pid, "MARK=1")
+	}
+	runtime.ReadMemStats(&after)
+	// Under the race detector, a sync.Pool drops a quarter of its buffers.
+	require.Less(t, (after.TotalAlloc-before.TotalAlloc)/looks, uint64(32<<10), "bytes per look")
+}
+
+// Listing the processes allocates memory for each of them.
+func TestALivingChildShowsThatItsGroupLivesWithoutAListOfProcesses(t *testing.T) {
+	worker := exec.Command("/bin/sleep", "100")
+	worker.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	require.NoError(t, worker.Start())
+	t.Cleanup(func() { _, _ = worker.Process.Kill(), worker.Wait() })
+	c := &Child{pgid: worker.Process.Pid}
+	require.Zero(t, testing.AllocsPerRun(100, func() { c.lookForGroup() }))
+	require.False(t, c.gone)
+
+	c.ending, c.terminal = true, &terminal{fd: -1} // so the wait for background processes returns after one look
+	const forTimer = 5
+	require.LessOrEqual(t, testing.AllocsPerRun(100, c.awaitBackground), float64(forTimer))
+	require.False(t, c.gone)
 }
 
 // The daemon has neither the job's group nor its mark, so only its living parent gives it away.
