@@ -215,6 +215,9 @@ func (l *Locker) requestError(q *request, f *lease.Failure) *QuorumError {
 		_, wasYoung := errors.AsType[nodeset.WithheldError](n.Err)
 		withheld := l.nodes.Guard.Withheld(i, q.forGuard(), now)
 		prolongsPause := e.lasts > 0 && withheld != nil && n.Err == round.ErrNotHeard // the other nodes have decided the round
+		if refusal := l.nodes.Node(i).Stats().Refusing; withheld != nil && refusal != nil { // the refusal may outlast the pause
+			withheld = fmt.Errorf("%w, and it has refused the latest locks: %w", withheld, refusal)
+		}
 		if wasYoung || prolongsPause {
 			e.Nodes[i].Err = nodeset.WithheldError{Reason: cmp.Or(withheld, errWasWithheld)}
 		}

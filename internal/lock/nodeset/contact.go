@@ -164,10 +164,11 @@ func (s *Set) QuorumAt(r guard.Request, now clock.Instant, afterRestarts bool) (
 		if !n.Introduced() || n.IsDown() || hidesRun || s.Guard.SameServer(i) != nil || s.Guard.Barred(i, r) != nil {
 			continue
 		}
-		// A young node counts even if it seems to refuse locks. It may have refused them before its restart or failover, and
-		// it is sent no acquire that could show that it takes them again.
-		switch wait := s.Guard.VotesIn(i, r, now); {
-		case wait <= 0 && n.Stats().Refusing != nil:
+		wait := s.Guard.VotesIn(i, r, now)
+		// A restarted server may have refused renewals only at first, and while it is young, no acquire can show that.
+		mayHaveRecovered := afterRestarts && wait > 0
+		switch {
+		case n.Stats().Refusing != nil && !mayHaveRecovered:
 		case afterRestarts || id.Runs <= 1:
 			waits = append(waits, wait)
 		case wait <= 0:

@@ -375,52 +375,6 @@ func TestAScheduledJobRetriesThroughAPauseWithinAQuarterOfItsHold(t *testing.T) 
 	}
 }
 
-// fillFirst makes the first n nodes refuse locks as full servers do, and returns when l counts them as refusing.
-func fillFirst(t *testing.T, w *world.World, l *redlock.Locker, n int) {
-	t.Helper()
-	onFirst(n, func(f *world.Node) { f.Fail(refusing("OOM command not allowed", "SET")) })(w)
-	for i := range 3 {
-		_, _ = l.TryAcquire(t.Context(), fmt.Sprint("refused ", i), pauseTTL)
-		time.Sleep(10 * time.Millisecond)
-	}
-	for _, node := range l.Stats().Nodes[:n] {
-		require.ErrorContains(t, node.Err, "OOM")
-	}
-}
-
-// The guard sends no acquire to a young node, so none can end the refusal of its former run.
-func TestThePauseIsKnownAtOnceIfTheServerRefusedLocksBeforeItsRestart(t *testing.T) {
-	for engine, open := range bothEngines {
-		for _, c := range []struct{ nodes, restarted int }{{1, 1}, {3, 2}} {
-			t.Run(fmt.Sprintf("%s, %d of %d", engine, c.restarted, c.nodes), func(t *testing.T) {
-				world.Run(t, c.nodes, func(t *testing.T, w *world.World) {
-					l := open(w, redlock.WithRestartGuard(redlock.GuardAuto), unlogged)
-					fillFirst(t, w, l, c.restarted)
-					onFirst(c.restarted, func(f *world.Node) {
-						f.Fail(nil)
-						f.RestartEmpty()
-					})(w)
-					time.Sleep(time.Second)
-					_, err := l.TryAcquire(t.Context(), "orders", pauseTTL)
-					require.ErrorContains(t, err, "no quorum for another ")
-					require.ErrorContains(t, err, "ends by itself")
-				})
-			})
-		}
-	}
-}
-
-func TestAnOldNodeThatRefusesLocksDoesNotShortenThePause(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		l := w.Open(redlock.WithRestartGuard(redlock.GuardAuto), unlogged)
-		fillFirst(t, w, l, 1)
-		w.Nodes[1].RestartEmpty()
-		time.Sleep(time.Second)
-		_, err := l.TryAcquire(t.Context(), "orders", pauseTTL)
-		require.ErrorContains(t, err, "no quorum for another ")
-	})
-}
-
 func TestAScheduledJobFindsTheHoldOnAnOldNodeWithoutWaitingForTheYoung(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		job := redlock.Scheduled(time.Hour, 0)

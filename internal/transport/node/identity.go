@@ -162,6 +162,9 @@ func (c *conn) meet(id wire.Identity, asked clock.Instant, greeting bool) {
 	}
 	if runID := id.Run(); runID != "" && runID != n.LatestRunID() {
 		n.runID.Store(new(strings.Clone(runID)))
+		if !id.IsReplica() {
+			n.countRefusal(nil) // a full server may have been restarted, or a dead primary replaced
+		}
 	}
 	isStillReplica := !greeting && id.Role() == "" && n.replica.Load()
 	told := false
