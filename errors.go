@@ -214,7 +214,7 @@ func (l *Locker) requestError(q *request, f *lease.Failure) *QuorumError {
 	for i, n := range e.Nodes {
 		_, wasYoung := errors.AsType[nodeset.WithheldError](n.Err)
 		withheld := l.nodes.Guard.Withheld(i, q.forGuard(), now)
-		prolongsPause := e.lasts > 0 && withheld != nil && n.Err == round.ErrNotHeard // the other nodes have decided the round
+		prolongsPause := e.lasts > 0 && withheld != nil && n.Err == round.ErrNotHeard       // the other nodes have decided the round
 		if refusal := l.nodes.Node(i).Stats().Refusing; withheld != nil && refusal != nil { // the refusal may outlast the pause
 			withheld = fmt.Errorf("%w, and it has refused the latest locks: %w", withheld, refusal)
 		}
