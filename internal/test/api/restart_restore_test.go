@@ -39,7 +39,7 @@ func refusedToNewProcesses(w *world.World, key string, ttl, d time.Duration, mod
 }
 
 func TestCommonRestartCostsNoLockAndGrantsNoneTwice(t *testing.T) {
-	const ttl = 30 * time.Second
+	const ttl = 33 * time.Second // valid for 30 s without a renewal; the last rival's answer can come after 28.5 s
 	for run := range 16 {
 		nodes, down := 3+run%2*2, []time.Duration{0, 700, 3000, 10000}[run/2%4]*time.Millisecond
 		opts := [][]redlock.AcquireOption{nil, {redlock.AutoRenew()}}[run/8%2]
