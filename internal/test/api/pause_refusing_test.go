@@ -53,11 +53,29 @@ func TestARestartEndsTheRefusalOfAFullServer(t *testing.T) {
 					_, err := l.TryAcquire(t.Context(), "orders", pauseTTL)
 					require.ErrorContains(t, err, "no quorum for another ")
 					require.ErrorContains(t, err, "ends by itself")
-					require.NotContains(t, err.Error(), "OOM")
+					time.Sleep(10 * time.Millisecond) // behind a wrapper, only that call has found the restart
 					require.NoError(t, l.Ping(t.Context()))
 				})
 			})
 		}
+	}
+}
+
+func TestAServerThatIsStillFullAfterItsRestartNeverCountsAsHealthy(t *testing.T) {
+	for engine, open := range bothEngines {
+		t.Run(engine, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				l := open(w, redlock.WithRestartGuard(redlock.GuardAuto), unlogged)
+				fillFirst(t, w, l, 1)
+				w.Nodes[0].Restart()
+				for range 15 {
+					time.Sleep(time.Second)
+					require.ErrorContains(t, l.Ping(t.Context()), "OOM")
+				}
+				_, err := l.TryAcquire(t.Context(), "orders", pauseTTL)
+				require.ErrorContains(t, err, "OOM")
+			})
+		})
 	}
 }
 

@@ -162,9 +162,7 @@ func (c *conn) meet(id wire.Identity, asked clock.Instant, greeting bool) {
 	}
 	if runID := id.Run(); runID != "" && runID != n.LatestRunID() {
 		n.runID.Store(new(strings.Clone(runID)))
-		if !id.IsReplica() {
-			n.countRefusal(nil) // a full server may have been restarted, or a dead primary replaced
-		}
+		n.refusedAt = n.Clock().Add(-writeProbePause) // a new run may take the writes that were refused, so probe it at once
 	}
 	isStillReplica := !greeting && id.Role() == "" && n.replica.Load()
 	told := false

@@ -6,9 +6,9 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A server may answer and yet refuse every lock, for example because it is full. It counts as refusing until it restarts, or
-// accepts a SET or a probe, which is a write that changes nothing. A successful script proves nothing, because a full server still
-// extends keys. But in a Cluster any success ends the refusal, so that one full shard does not take the whole node down.
+// A server may answer and yet refuse every lock, for example because it is full. It counts as refusing until it accepts a SET or a
+// probe, which is a write that changes nothing. A successful script proves nothing, because a full server still extends keys. But
+// in a Cluster any success ends the refusal, so that one full shard does not take the whole node down.
 //
 // Among three nodes, a refusing server costs no more than a dead server, unless it is a key's gate. It can then lose one wake-up
 // when it begins to refuse or pause. While full it may still grant readers and permits, but keeps no waiting list, so waiters
