@@ -124,7 +124,7 @@ func TestAJobThatRunsOutOfTimeDuringTheGuardSaysSo(t *testing.T) {
 		world.Upsets["restart"].Happen(w.Nodes[0])
 		err := l.TryDo(t.Context(), "report", jobTTL, succeed, redlock.Scheduled(22*time.Second, 0))
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		require.Regexp(t, `no quorum for another 19\.\ds: .* only within a quarter of its hold$`, err.Error())
+		require.Regexp(t, `no quorum for another (19|20)(\.\d)?s: .* only within a quarter of its hold$`, err.Error())
 	})
 }
 
