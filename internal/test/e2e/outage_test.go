@@ -16,33 +16,24 @@ import (
 	"github.com/redlock-go/redlock/internal/test/long"
 )
 
-// Not parallel: it counts the goroutines of the process.
 func TestAStoppedNodeCostsItsCallersNeitherErrorsNorGoroutines(t *testing.T) {
-	// With this node timeout, a single call that waits for the stopped node fails the test.
-	t.Run("while it is silent", func(t *testing.T) { cycleBesideAStoppedNode(t, 2*soon, true) })
+	t.Run("while it is silent", func(t *testing.T) {
+		// With this node timeout, a single call that waits for the stopped node fails the test.
+		inANewProcess(t, func() { cycleBesideAStoppedNode(t, 2*soon, true) })
+	})
 	t.Run("until it is down", func(t *testing.T) {
 		long.Test(t)
-		cycleBesideAStoppedNode(t, 2*time.Second, false)
+		inANewProcess(t, func() { cycleBesideAStoppedNode(t, 2*time.Second, false) })
 	})
 }
 
 // liveGoroutines returns the number and the stacks of one instant, because a burst may be over by the next.
 // runtime.NumGoroutine also counts goroutines that have ended, for as long as the garbage collector is freeing their stacks.
-//
-// The number leaves out the timers that go-redis starts for each map of a Cluster. They fire a minute later, also if the client is
-// closed, so hundreds from an earlier test may run at once.
 func liveGoroutines(t *testing.T) (n int, stacks string) {
 	var profile strings.Builder
 	require.NoError(t, pprof.Lookup("goroutine").WriteTo(&profile, 1))
-	_, groups, _ := strings.Cut(profile.String(), "\n") // after the total, each group of equal stacks begins with its size
-	for group := range strings.SplitSeq(strings.TrimSpace(groups), "\n\n") {
-		var size int
-		_, err := fmt.Sscanf(group, "%d @", &size)
-		require.NoError(t, err, group)
-		if !strings.Contains(group, "newClusterState") {
-			n += size
-		}
-	}
+	_, err := fmt.Sscanf(profile.String(), "goroutine profile: total %d", &n)
+	require.NoError(t, err)
 	return n, profile.String()
 }
 

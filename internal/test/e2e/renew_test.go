@@ -46,8 +46,13 @@ func TestRealServersTenThousandLocksRenewThemselves(t *testing.T) {
 	if raceDetector {
 		locks = 2_000 // it costs several times the CPU; .ci/run runs the whole number without it
 	} else {
-		long.Test(t) // it measures the heap, so all other tests wait for it
+		long.Test(t) // it needs the processors, so all other tests wait for it
 	}
+	inANewProcess(t, func() { keepRenewing(t, locks) })
+}
+
+// keepRenewing holds locks for two renewals each, and bounds their heap and their goroutines.
+func keepRenewing(t *testing.T, locks int) {
 	r := startReal(t, 5)
 	l := r.open()
 	held := make([]*redlock.Lock, locks)

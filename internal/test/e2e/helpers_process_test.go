@@ -1,0 +1,33 @@
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// inANewProcess starts the test again in a process of its own, and calls measure only there. A test that counts goroutines
+// or the heap needs that, because timers outlive the tests that have set them. Those of a closed net.Pipe, and those that
+// go-redis sets for each map of a Cluster, fire up to a minute later, and hundreds of them at once.
+func inANewProcess(t *testing.T, measure func()) {
+	t.Helper()
+	const isNew = "REDLOCK_TEST_NEW_PROCESS"
+	if os.Getenv(isNew) != "" {
+		measure()
+		return
+	}
+	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
+	child := exec.Command(os.Args[0], "-test.v", "-test.timeout=10m", "-test.run="+pattern)
+	child.Env = append(os.Environ(), isNew+"=1")
+	output, err := child.CombinedOutput()
+	t.Logf("%s", output)
+	require.NoError(t, err)
+	if strings.Contains(string(output), "--- SKIP: "+t.Name()) {
+		t.SkipNow()
+	}
+	require.Contains(t, string(output), "--- PASS: "+t.Name())
+}
