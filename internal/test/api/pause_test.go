@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alicebob/miniredis/v2/server"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -140,6 +141,39 @@ func TestAnOldLockerDoesNotWaitForANodeThatItMeetsForTheFirstTime(t *testing.T) 
 		require.ErrorContains(t, err, "may have forgotten keys")
 		requireTook(t, 0, begin)
 	})
+}
+
+// The first node is young, and the second down, so all depends on the third.
+func TestNoCallWaitsForAPauseThatEndsWithoutAQuorum(t *testing.T) {
+	hideRun := func(_, third *world.Node) {
+		answering(third, "INFO", func(c *server.Peer) { c.WriteBulk("redis_version:7.0.15\r\n") })
+		third.Cut()
+	}
+	for cause, c := range map[string]struct{ before, after func(first, third *world.Node) }{
+		"add +info":          {before: func(_, third *world.Node) { refuse(third, "INFO", infoDenied) }},
+		"the same server as": {before: func(first, third *world.Node) { third.SetRunID(first.RunID()) }},
+		"does not any more":  {after: hideRun},
+	} {
+		t.Run(cause, func(t *testing.T) {
+			runYoung(t, 3, func(t *testing.T, w *world.World) {
+				w.Nodes[1].Stop()
+				if c.before != nil {
+					c.before(w.Nodes[0], w.Nodes[2])
+				}
+				l := openGuarded(w)
+				if c.after != nil {
+					c.after(w.Nodes[0], w.Nodes[2])
+				}
+				time.Sleep(5 * time.Second)
+				begin := time.Now()
+				_, err := l.TryAcquire(t.Context(), "orders", pauseTTL)
+				requireTook(t, 0, begin)
+				require.ErrorIs(t, err, redlock.ErrNoQuorum)
+				require.NotContains(t, err.Error(), "ends by itself")
+				require.ErrorContains(t, l.Ping(t.Context()), cause)
+			})
+		})
+	}
 }
 
 func TestEveryKindOfLockWaitsForYoungNodes(t *testing.T) {
