@@ -134,10 +134,14 @@ func until(t *testing.T, trials []trial, try func(trial) error) {
 }
 
 func (g greeter) recoversFromEachFault(t *testing.T) {
-	var trials []trial
 	faults := quickly(passingFaults, "LOADING", "WRONGPASS", "a cut connection")
+	g.recoversFrom(t, slices.Collect(maps.Keys(faults)))
+}
+
+func (g greeter) recoversFrom(t *testing.T, faults []string) {
+	var trials []trial
 	for _, at := range g.places(t) {
-		for fault := range faults {
+		for _, fault := range faults {
 			trials = append(trials, g.begin(t, at, fault))
 		}
 		until(t, trials[len(trials)-len(faults):], func(tr trial) error { // or they would all dial at once
@@ -171,7 +175,7 @@ func (g greeter) recoversFromEachFault(t *testing.T) {
 				if err == nil {
 					t.Errorf("%s: a lock was granted before the restart of primary %d was noticed", tr.name, i)
 				}
-				return fmt.Errorf("the restart of primary %d is not noticed: %+v", i, tr.Stats().Nodes[0])
+				return fmt.Errorf("the restart of primary %d is not noticed: %+v: %w", i, tr.Stats().Nodes[0], err)
 			}
 			return nil
 		})
@@ -238,17 +242,21 @@ func TestGreetingOfASentinelSetRecoversFromAnyPassingFault(t *testing.T) {
 func TestGreetingOfAClusterRecoversFromAnyPassingFault(t *testing.T) {
 	long.Test(t)
 	for _, kind := range clusterKinds {
-		t.Run(kind, func(t *testing.T) {
-			cluster := redistest.ClusterForTest(t)
-			greeter{
-				open: through(func(relay *redistest.Relay) redis.UniversalClient {
-					return relayedCluster(cluster, kind, relay)()
-				}),
-				primaries: []string{tagOn(cluster, 0), tagOn(cluster, 1), tagOn(cluster, 2)},
-				restart:   cluster.Restart,
-				observer:  clusterClients(cluster)["ClusterClient"].connect(t),
-			}.recoversFromEachFault(t)
-		})
+		// Each fault takes some 20 Lockers, and after a restart they all discover the Cluster at once. If that takes this process
+		// longer than their timeouts, they dial again and it never catches up. So only a few faults share a Cluster.
+		for faults := range slices.Chunk(slices.Sorted(maps.Keys(passingFaults)), 3) {
+			t.Run(kind+": "+strings.Join(faults, ", "), func(t *testing.T) {
+				cluster := redistest.ClusterForTest(t)
+				greeter{
+					open: through(func(relay *redistest.Relay) redis.UniversalClient {
+						return relayedCluster(cluster, kind, relay)()
+					}),
+					primaries: []string{tagOn(cluster, 0), tagOn(cluster, 1), tagOn(cluster, 2)},
+					restart:   cluster.Restart,
+					observer:  clusterClients(cluster)["ClusterClient"].connect(t),
+				}.recoversFrom(t, faults)
+			})
+		}
 	}
 }
 
