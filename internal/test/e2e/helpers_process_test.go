@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -21,7 +22,12 @@ func inANewProcess(t *testing.T, measure func()) {
 		return
 	}
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
-	child := exec.Command(os.Args[0], "-test.v", "-test.timeout=10m", "-test.run="+pattern)
+	program, err := os.Executable()
+	require.NoError(t, err)
+	child := exec.Command(program, "-test.v", "-test.run="+pattern)
+	if deadline, ok := t.Deadline(); ok { // a child that hangs must print its stacks before this process times out
+		child.Args = append(child.Args, "-test.timeout="+(time.Until(deadline)*9/10).String())
+	}
 	child.Env = append(os.Environ(), isNew+"=1")
 	output, err := child.CombinedOutput()
 	t.Logf("%s", output)
