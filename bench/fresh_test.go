@@ -20,9 +20,9 @@ func freshNodes(t *testing.T, n int) string {
 }
 
 // The wait is longer than this run, and would leave time for one cycle only.
+// Not parallel: if the start takes 2 s, the rest of the wait is too short to be told.
 func TestTheWaitForNewNodesIsToldOnceAndNotMeasured(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
 	status, r, stderr := runJSON(t, t.Context(), "-nodes", freshNodes(t, 3), "-ttl", "4s", "-d", "1s", "-contend", "-c", "2", "-lockers", "2")
 	require.Equal(t, exitMeasured, status, stderr)
 	require.Regexp(t, `^bench: waiting [3-6]s before measuring, .*\n$`, stderr)

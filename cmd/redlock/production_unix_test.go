@@ -23,6 +23,9 @@ import (
 )
 
 // production runs the command on a Site whose users have only the rights that docs/nodes.md lists.
+//
+// Its tests are not parallel. Under the brief guard, a holder must connect and restore its key within 2 s of a failover, and
+// the processes of other tests can take the processors for that long.
 type production struct {
 	*redistest.Site
 	t   *testing.T
@@ -139,7 +142,6 @@ func (s *service) requireWorks(when string) {
 
 func TestRealProductionSentinelSetKeepsOneHolderThroughFailoversAndNewSecrets(t *testing.T) {
 	longtests.Test(t)
-	t.Parallel()
 	p := newProduction(t)
 	set := p.SentinelSet()
 	p.url = set.URL()
@@ -163,7 +165,6 @@ func TestRealProductionSentinelSetKeepsOneHolderThroughFailoversAndNewSecrets(t 
 
 func TestRealProductionClusterKeepsOneHolderThroughFailoversAndNewSecrets(t *testing.T) {
 	longtests.Test(t)
-	t.Parallel()
 	p := newProduction(t)
 	cluster := p.Cluster()
 	p.url = cluster.URL()

@@ -23,8 +23,8 @@ import (
 )
 
 // The client's own dialer is used too: it may lead through a tunnel.
+// Not parallel: if the server gets no processor for a second, the Locker rightly dials again.
 func TestRealServersAClientsSettingsReachItsServer(t *testing.T) {
-	t.Parallel()
 	s := redistest.ForTest(t, 1, "--requirepass", "secret")[0]
 	var dials atomic.Int32
 	client := redis.NewClient(&redis.Options{

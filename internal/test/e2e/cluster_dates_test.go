@@ -71,10 +71,9 @@ func grantsEveryKind(t *testing.T, l *redlock.Locker, tag string) {
 	require.NoError(t, err)
 }
 
-// A failover pauses the shard unless one round trip takes less than 100 ms (docs/sentinel-cluster.md#cluster), so the machine
-// must allow that.
+// A failover pauses the shard unless one round trip takes less than 100 ms (docs/sentinel-cluster.md#cluster), so this test
+// is not parallel.
 func TestClusterGrantsEveryKindOfLockThroughoutARollingRestart(t *testing.T) {
-	t.Parallel()
 	cluster := redistest.ReplicatedClusterForTest(t)
 	lockers := []*redlock.Locker{
 		openCluster(t, cluster),
