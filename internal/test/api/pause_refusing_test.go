@@ -61,6 +61,23 @@ func TestARestartEndsTheRefusalOfAFullServer(t *testing.T) {
 	}
 }
 
+func TestARefusalEndsSoonAfterTheRestartedServerHasLoadedItsData(t *testing.T) {
+	for engine, open := range bothEngines {
+		t.Run(engine, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				l := open(w, redlock.WithRestartGuard(redlock.GuardAuto), unlogged)
+				fillFirst(t, w, l, 1)
+				w.Nodes[0].Fail(nil)
+				ready := restartLoading(w.Nodes[0], 2*time.Second, loadedSnapshot)
+				time.Sleep(time.Second)
+				_ = l.Ping(t.Context()) // behind a wrapper, only a call finds the restart
+				time.Sleep(time.Until(ready) + 1500*time.Millisecond)
+				require.NoError(t, l.Stats().Nodes[0].Err)
+			})
+		})
+	}
+}
+
 func TestAServerThatIsStillFullAfterItsRestartNeverCountsAsHealthy(t *testing.T) {
 	for engine, open := range bothEngines {
 		t.Run(engine, func(t *testing.T) {

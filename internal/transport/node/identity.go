@@ -173,8 +173,12 @@ func (c *conn) meet(id wire.Identity, asked clock.Instant, greeting bool) {
 	}
 	c.noteRole(&id, greeting)
 	c.known.Store(told) // so a replica is asked again before each call
-	c.probeWrites()
+	if !isLoading(&id) { // it would refuse the probe, and the next would come only seconds after it has loaded
+		c.probeWrites()
+	}
 }
+
+func isLoading(id *wire.Identity) bool { return wire.InfoField(id.Persistence.Text, "loading") == "1" }
 
 // LatestRunID returns the last run_id that a server has told, or "".
 func (n *Node) LatestRunID() string {

@@ -252,6 +252,4 @@ func (n *Node) clientsUse() poolCounts {
 	return countsOf(n.tracker.client)
 }
 
-func isWorkingPrimary(id *wire.Identity) bool {
-	return !id.IsReplica() && wire.InfoField(id.Persistence.Text, "loading") != "1"
-}
+func isWorkingPrimary(id *wire.Identity) bool { return !id.IsReplica() && !isLoading(id) }
