@@ -149,7 +149,9 @@ func TestNoCallWaitsForAPauseThatEndsWithoutAQuorum(t *testing.T) {
 		answering(third, "INFO", func(c *server.Peer) { c.WriteBulk("redis_version:7.0.15\r\n") })
 		third.Cut()
 	}
-	for cause, c := range map[string]struct{ before, after func(first, third *world.Node) }{
+	for cause, c := range map[string]struct {
+		before, after func(first, third *world.Node)
+	}{
 		"add +info":          {before: func(_, third *world.Node) { refuse(third, "INFO", infoDenied) }},
 		"the same server as": {before: func(first, third *world.Node) { third.SetRunID(first.RunID()) }},
 		"does not any more":  {after: hideRun},

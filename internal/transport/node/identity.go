@@ -172,7 +172,7 @@ func (c *conn) meet(id wire.Identity, asked clock.Instant, greeting bool) {
 		n.setUnfit(unfit)
 	}
 	c.noteRole(&id, greeting)
-	c.known.Store(told) // so a replica is asked again before each call
+	c.known.Store(told)  // so a replica is asked again before each call
 	if !isLoading(&id) { // it would refuse the probe, and the next would come only seconds after it has loaded
 		c.probeWrites()
 	}
