@@ -18,7 +18,7 @@ import (
 )
 
 // crowd fills the window of renewals in flight, so that those that fall due have to wait. The
-// returned function lets them go on.
+// returned function lets them go on. It needs a pacer with nothing in flight, and without a long run of failures.
 func crowd(l *redlock.Locker) (disperse func()) {
 	renewals, until := tableOf(l).Renewals(), world.Now().Add(366*24*time.Hour)
 	last, filled := new(lease.Lease), 0
@@ -171,18 +171,26 @@ func TestATurnThatIsNotNeededAnyMoreGivesItsPlaceBack(t *testing.T) {
 func TestLockThatEndsFirstIsRenewedFirstDespiteItsFailures(t *testing.T) {
 	for _, isCluster := range []bool{false, true} {
 		world.Run(t, 1, func(t *testing.T, w *world.World) {
-			l, n := w.Open(), w.Nodes[0]
+			failed := make(chan struct{}, 100)
+			trace := redlock.WithTrace(&redlock.Trace{Renewed: func(_ context.Context, i redlock.RenewalInfo) {
+				if i.Err != nil {
+					failed <- struct{}{}
+				}
+			}})
+			l, n := w.Open(trace), w.Nodes[0]
 			if isCluster { // without the guard, its renewal takes one round trip too
 				client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{n.Addr}, Dialer: n.Dial, PoolSize: 1000})
 				t.Cleanup(func() { _ = client.Close(); time.Sleep(time.Minute) }) // until go-redis has stopped its reloads
-				l = w.OpenClients([]redis.UniversalClient{client}, redlock.WithRestartGuard(redlock.GuardOff))
+				l = w.OpenClients([]redis.UniversalClient{client}, trace, redlock.WithRestartGuard(redlock.GuardOff))
 			}
 			urgent := w.Hold(l, "orders", 10*time.Second, redlock.AutoRenew())
 			n.FailPrefix("EVAL", "ERR not now")
-			time.Sleep(5500 * time.Millisecond)
+			for range 3 {
+				<-failed
+			}
 			if isCluster { // the whole Cluster is down when the renewal joins the queue, so no shard is to blame
 				n.Refuse(io.EOF)
-				time.Sleep(time.Second)
+				<-failed
 			}
 			crowd(l)
 			n.Fail(nil)
