@@ -55,6 +55,7 @@ func holds(s load) {
 func waiters(s load) {
 	s.Hold(s.Open(), "orders", time.Hour)
 	s.each(func(string) { s.StartWaiting(s.l, "orders") })
+	time.Sleep(time.Minute) // until a line that formed quickly polls as seldom as one that took longer
 }
 
 func readers(s load) { s.each(func(string) { s.Hold(s.l, "orders", time.Hour, redlock.Shared()) }) }
@@ -83,14 +84,14 @@ var growth = map[string]struct {
 	}},
 }
 
-// cost returns the commands, their bytes and the allocations of a call. They include those of the nodes and their scripts.
+// cost returns the commands, their bytes and the allocations of some calls. They include those of the nodes and their scripts.
 func (s load) cost(run func(load) error) (cost [3]uint64) {
 	_ = run(s) // loads the scripts
 	time.Sleep(time.Second)
 	s.Each(func(f *world.Node) { f.Record() })
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	for range 3 {
+	for range 15 { // so many that one poll more or less, which jitter decides, is a small part of the cost
 		_ = run(s)
 	}
 	runtime.ReadMemStats(&after)
