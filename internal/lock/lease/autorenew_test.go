@@ -184,13 +184,20 @@ func TestLockThatEndsFirstIsRenewedFirstDespiteItsFailures(t *testing.T) {
 				l = w.OpenClients([]redis.UniversalClient{client}, trace, redlock.WithRestartGuard(redlock.GuardOff))
 			}
 			urgent := w.Hold(l, "orders", 10*time.Second, redlock.AutoRenew())
+			awaitFailure := func() {
+				select {
+				case <-failed:
+				case <-urgent.Done():
+					t.Fatal("the lock has ended before enough renewals failed")
+				}
+			}
 			n.FailPrefix("EVAL", "ERR not now")
-			for range 3 {
-				<-failed
+			for range 6 {
+				awaitFailure()
 			}
 			if isCluster { // the whole Cluster is down when the renewal joins the queue, so no shard is to blame
 				n.Refuse(io.EOF)
-				<-failed
+				awaitFailure()
 			}
 			crowd(l)
 			n.Fail(nil)

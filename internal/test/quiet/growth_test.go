@@ -55,7 +55,12 @@ func holds(s load) {
 func waiters(s load) {
 	s.Hold(s.Open(), "orders", time.Hour)
 	s.each(func(string) { s.StartWaiting(s.l, "orders") })
-	time.Sleep(time.Minute) // until a line that formed quickly polls as seldom as one that took longer
+}
+
+// oldWaiters poll at their slowest pace, so their polls hide less of the other costs.
+func oldWaiters(s load) {
+	waiters(s)
+	time.Sleep(time.Minute)
 }
 
 func readers(s load) { s.each(func(string) { s.Hold(s.l, "orders", time.Hour, redlock.Shared()) }) }
@@ -72,6 +77,7 @@ var growth = map[string]struct {
 	"held locks: take one":   {prepare: heldLocks, run: func(s load) error { return s.do() }},
 	"holds: take a lock":     {prepare: holds, run: func(s load) error { return s.do() }},
 	"waiters: join and quit": {prepare: waiters, run: func(s load) error { return s.wait() }},
+	"old waiters: join them": {prepare: oldWaiters, run: func(s load) error { return s.wait() }},
 	"readers: add one":       {prepare: readers, run: func(s load) error { return s.do(redlock.Shared()) }},
 	"readers: list them": {prepare: readers, isLinear: true, run: func(s load) error {
 		_, err := s.l.Inspect(s.T.Context(), "orders")
