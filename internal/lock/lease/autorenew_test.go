@@ -167,6 +167,22 @@ func TestATurnThatIsNotNeededAnyMoreGivesItsPlaceBack(t *testing.T) {
 	})
 }
 
+func TestLockThatEndsFirstIsRenewedFirstThoughItFellDueLater(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		crowd(l)
+		w.Hold(l, "stock", time.Minute, redlock.AutoRenew())
+		time.Sleep(30 * time.Second)
+		urgent := w.Hold(l, "orders", 2*time.Second, redlock.AutoRenew())
+		time.Sleep(time.Until(urgent.Until()) - 300*time.Millisecond)
+		require.Equal(t, 2, queued(l))
+		w.Nodes[0].Delay(200 * time.Millisecond)
+		tableOf(l).Renewals().Done(pacer.Ending{})
+		time.Sleep(time.Second)
+		require.NoError(t, urgent.Err())
+	})
+}
+
 // The renewals of one lock have failed for a while. Then the nodes are slow, and there is room for only one renewal.
 func TestLockThatEndsFirstIsRenewedFirstDespiteItsFailures(t *testing.T) {
 	for _, isCluster := range []bool{false, true} {
