@@ -23,6 +23,7 @@ var (
 	ErrMissing    = errors.New("did not have the key")
 
 	errForgot          = errors.New("had lost the key in a restart")
+	errRestoredLate    = fmt.Errorf("%w for a time after a restart or failover", ErrMissing)
 	errUnidentified    = errors.New("connected anew, and has not told whether it restarted")
 	errRestartedInCall = errors.New("restarted during the call, and may have forgotten another holder")
 )

@@ -234,6 +234,9 @@ func (d *deletion) count(i int, reply answer) {
 	case d.confirms(i, reply.Outcome):
 		reply.vote, reply.err = round.Granted, nil
 		l.on[i].agreed = true
+	case reply.Outcome == wire.Done && l.isGap(i, l.on[i].found):
+		reply.vote, reply.err = round.Refused, errRestoredLate
+		l.on[i].lacked = true
 	default:
 		reply.vote, reply.err = round.Refused, cmp.Or(reply.err, ErrMissing)
 		l.on[i].lacked = true

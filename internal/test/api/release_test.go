@@ -461,3 +461,34 @@ func releaseUnheard(w *world.World, k *redlock.Lock) error {
 	w.Each((*world.Node).Resume)
 	return <-released
 }
+
+// Another client may have had the key on the new primary and on the node that is gone, unless a renewal has found the token on
+// both old nodes since the restore.
+func TestReleaseCountsANodeThatWasRestoredLateOnlyAfterARenewalByTheOthers(t *testing.T) {
+	for _, renews := range []bool{false, true} {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			k, replaced := w.Hold(w.Open(), "orders", time.Minute), w.Nodes[0]
+			time.Sleep(time.Second)
+			replaced.Stop()
+			time.Sleep(10 * time.Second)
+			replaced.StartEmpty()
+			replaced.StartedAgo(time.Hour)
+			time.Sleep(5 * time.Second)
+			require.Equal(t, 3, w.Count("orders", k.Token()))
+			if renews {
+				require.NoError(t, k.Renew(t.Context(), time.Minute))
+				time.Sleep(time.Second)
+			}
+			w.Nodes[1].Stop()
+			err := k.Release(t.Context())
+			if renews {
+				require.NoError(t, err)
+			} else {
+				require.ErrorIs(t, err, redlock.ErrNoQuorum)
+				require.ErrorContains(t, err, replaced.Addr+": did not have the key for a time after a restart or failover")
+			}
+			require.Empty(t, replaced.Value("orders"))
+			require.Empty(t, w.Nodes[2].Value("orders"))
+		})
+	}
+}
