@@ -100,6 +100,8 @@ func (w *workload) renewsOn(nodes int, phase string) {
 func (w *workload) finish() {
 	w.t.Helper()
 	w.renewsOn(3, "after the faults")
+	// A late restore may have come after that renewal. Its node counts for a release only once the others have renewed again.
+	w.renewsOn(3, "after the restore")
 	require.NoError(w.t, w.plain[0].Kill())
 	w.goesOn("without a plain node")
 	w.renewsOn(2, "without a plain node")
