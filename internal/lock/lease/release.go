@@ -176,10 +176,18 @@ func (l *Lease) newDeletion(cmd *command, gate int, now clock.Instant) *deletion
 			d.round.Skip(i, round.Granted, nil)
 		default:
 			l.on[i].lacked = true
-			d.round.Skip(i, round.Refused, ErrMissing)
+			d.round.Skip(i, round.Refused, l.whyUnconfirmed(i))
 		}
 	}
 	return d
+}
+
+// whyUnconfirmed returns why node i refuses a release, if no reply to this round tells that. The caller holds l.mu.
+func (l *Lease) whyUnconfirmed(i int) error {
+	if l.on[i].found == late && l.isGap(i, late) {
+		return errRestoredLate
+	}
+	return ErrMissing
 }
 
 // wakeAfter returns the kind of wake-up to send where d itself wakes no waiter. lost is why the lease had already ended, or nil.
@@ -234,11 +242,8 @@ func (d *deletion) count(i int, reply answer) {
 	case d.confirms(i, reply.Outcome):
 		reply.vote, reply.err = round.Granted, nil
 		l.on[i].agreed = true
-	case reply.Outcome == wire.Done && l.isGap(i, l.on[i].found):
-		reply.vote, reply.err = round.Refused, errRestoredLate
-		l.on[i].lacked = true
 	default:
-		reply.vote, reply.err = round.Refused, cmp.Or(reply.err, ErrMissing)
+		reply.vote, reply.err = round.Refused, cmp.Or(reply.err, l.whyUnconfirmed(i))
 		l.on[i].lacked = true
 	}
 	loss := d.noteLostTime(i, &reply)

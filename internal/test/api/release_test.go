@@ -465,7 +465,10 @@ func releaseUnheard(w *world.World, k *redlock.Lock) error {
 // Another client may have had the key on the new primary and on the node that is gone, unless a renewal has found the token on
 // both old nodes since the restore.
 func TestReleaseCountsANodeThatWasRestoredLateOnlyAfterARenewalByTheOthers(t *testing.T) {
-	for _, renews := range []bool{false, true} {
+	for _, c := range []struct {
+		renews     bool
+		stopsAfter time.Duration
+	}{{false, 0}, {false, time.Second + 10*time.Millisecond}, {true, 0}} {
 		world.Run(t, 3, func(t *testing.T, w *world.World) {
 			k, replaced := w.Hold(w.Open(), "orders", time.Minute), w.Nodes[0]
 			time.Sleep(time.Second)
@@ -475,13 +478,15 @@ func TestReleaseCountsANodeThatWasRestoredLateOnlyAfterARenewalByTheOthers(t *te
 			replaced.StartedAgo(time.Hour)
 			time.Sleep(5 * time.Second)
 			require.Equal(t, 3, w.Count("orders", k.Token()))
-			if renews {
+			if c.renews {
 				require.NoError(t, k.Renew(t.Context(), time.Minute))
 				time.Sleep(time.Second)
 			}
-			w.Nodes[1].Stop()
+			time.AfterFunc(c.stopsAfter, w.Nodes[1].Stop) // a stop during the release makes it repeat its round
+			time.Sleep(time.Second)
+			w.Nodes[1].Mute()
 			err := k.Release(t.Context())
-			if renews {
+			if c.renews {
 				require.NoError(t, err)
 			} else {
 				require.ErrorIs(t, err, redlock.ErrNoQuorum)
