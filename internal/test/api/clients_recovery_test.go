@@ -232,6 +232,7 @@ func TestRestoresHoldsAndDebtsDoNotProlongAShortFault(t *testing.T) {
 				}
 				require.Less(t, s.run(2500*time.Millisecond).pipelines, 200)
 				require.Len(t, f.Server().Keys(), len(s.held)+700)
+				time.Sleep(2 * world.DefaultNodeTimeout) // a paid release stays a debt until it is repeated after this time
 				require.Zero(t, s.locker.Stats().Nodes[0].Debts)
 				s.requireNoLockLost()
 			})
