@@ -18,7 +18,7 @@ import (
 //	  tryScheduled            retries until it has the lock or finds a run of the job (scheduled.go)
 //	    tryOnce, or await     makes attempts, and settles a tie (wait.go)
 //	      attempt             asks once more if nodes were still connecting, or too young to vote (pause.go)
-//	        take              asks again if the gate was wrong
+//	        take              looks for a lost hold (earlier_run.go), and asks again if the gate was wrong
 //	          runRounds       asks again if connections broke
 //	            runRound      is the Redlock algorithm (redlock.go)
 //
@@ -86,13 +86,10 @@ func (l *Locker) attempt(ctx context.Context, q *request, via contend.Route) (*L
 	if failure != nil {
 		hasNewVoter, err := l.awaitVoters(ctx, q.forGuard(), contact, failure)
 		failure = failure.WithCause(err)
-		isPauseOver, err := l.awaitPause(ctx, q, begin, failure)
-		failure = failure.WithCause(err)
-		again := isPauseOver || hasNewVoter && err == nil
-		if again && q.retriedAfter > 0 { // a first attempt keeps its hold, because a later instance may wait as long
-			q.retriedAfter += l.nodes.Now().Since(begin)
-		}
-		if again {
+		var isPauseOver bool
+		isPauseOver, failure = l.awaitPause(ctx, q, begin, failure)
+		if isPauseOver || hasNewVoter && failure.Cause == nil && !failure.Denied {
+			l.allowForWait(q, begin, isPauseOver)
 			k, failure = l.take(ctx, q, via)
 		}
 	}
@@ -116,6 +113,9 @@ func (l *Locker) awaitVoters(ctx context.Context, r guard.Request, c nodeset.Con
 
 // take acquires the keys with plain rounds, or with those that an adviser plans for a reader, a permit or a waiter.
 func (l *Locker) take(ctx context.Context, q *request, via contend.Route) (*Lock, *lease.Failure) {
+	if refusal := l.findLostHold(ctx, q); refusal != nil {
+		return nil, refusal
+	}
 	var keys []string
 	switch {
 	case q.shared:

@@ -20,11 +20,13 @@ func init() {
 	dropin.ThroughClients = func(timeout time.Duration) any {
 		return Option(func(c *config) {
 			c.isAdapter, c.nodeTimeout = true, timeout
-			c.drift.slew = 0 // programs rely on redsync's validity, which is 99 % of the expiry
+			c.drift.slew = 0 // programs call Extend as late as redsync allows, so only the adapter's Until leaves out more
 		})
 	}
 	dropin.Limit = func(d time.Duration) any { return AcquireOption(func(c *acquireConfig) { c.limit = d }) }
-	dropin.Spent = func(d time.Duration) any { return AcquireOption(func(c *acquireConfig) { c.spent = d }) }
+	dropin.Spent = func(d time.Duration) any {
+		return AcquireOption(func(c *acquireConfig) { c.spent, c.ofAdapter = d, true })
+	}
 	dropin.PauseLeft = func(err error) time.Duration {
 		if e, ok := errors.AsType[*QuorumError](err); ok {
 			return e.lasts

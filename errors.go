@@ -257,8 +257,8 @@ func (e *QuorumError) outcome() string {
 	case e.advice != "":
 		return text + ": " + faults + " (" + e.advice + ")"
 	case e.class == ErrLost && e.Op != string(lease.OpResume): // to the holder, all these causes look alike
-		return text + ": " + faults + " (the key was resumed elsewhere, or was gone before its time: " +
-			"it was deleted, evicted or released by force, or the server lost its data)"
+		return text + ": " + faults + " (the key was deleted, evicted or released by force, or the server lost its data, " +
+			"or the lock was resumed elsewhere)"
 	case e.isTunable && mayBeBusy(e.Nodes[0].Err): // no other node can stand in for a busy one
 		return text + ": " + faults + " (if the server is only busy, raise WithNodeTimeout)"
 	default:

@@ -32,8 +32,8 @@ func TestErrHeldAndErrNoQuorumAreErrNotAcquiredAndNoOtherClassIsAnother(t *testi
 }
 
 func TestTheTextOfAQuorumErrorNamesOperationReasonVotesAndNodes(t *testing.T) {
-	const gone = " (the key was resumed elsewhere, or was gone before its time: " +
-		"it was deleted, evicted or released by force, or the server lost its data)"
+	const gone = " (the key was deleted, evicted or released by force, or the server lost its data, " +
+		"or the lock was resumed elsewhere)"
 	ioTimeout := errors.New("i/o timeout")
 	for _, c := range []struct {
 		name string

@@ -49,14 +49,14 @@ func (l *Locker) pauseEnd(q *request) (end clock.Instant, ok bool) {
 
 // admit reports whether a call may wait for a pause with this end. It may count the call as waiting.
 func (l *Locker) admit(ctx context.Context, q *request, end clock.Instant) bool {
-	if q.isJob() { // its retries wait instead, because they also look for the hold of another instance
+	if q.isJob() && q.minHold > 0 { // its retries wait instead, because they also look for the hold of another instance
 		return false
 	}
 	now, limit := l.nodes.Now(), l.opened.Add(longestPause)
 	if l.cfg.isAdapter {
 		limit = q.since.Add(longestPause - q.spent)
 	}
-	if q.minHold > 0 { // a later start could come after the end of another instance's hold
+	if q.minHold > 0 && !q.holdFollowsPause { // a later start could come after the end of another instance's hold
 		limit = clock.Earlier(limit, q.since.Add(q.minHold/4))
 	}
 	if deadline, ok := ctx.Deadline(); ok {
@@ -72,14 +72,14 @@ func (l *Locker) admit(ctx context.Context, q *request, end clock.Instant) bool 
 }
 
 // awaitPause is called after a round has failed, in an attempt that began at begin. If there was a pause, and the call may wait
-// for it, awaitPause returns true at its end. If the wait is cut short, it returns ctx's error or ErrClosed.
-func (l *Locker) awaitPause(ctx context.Context, q *request, begin clock.Instant, f *lease.Failure) (again bool, _ error) {
+// for it, awaitPause returns true at its end. Otherwise it returns the failure of the attempt.
+func (l *Locker) awaitPause(ctx context.Context, q *request, begin clock.Instant, f *lease.Failure) (again bool, _ *lease.Failure) {
 	if f.Denied || f.Cause != nil {
-		return false, nil
+		return false, f
 	}
 	end, ok := l.pauseEnd(q)
 	if !ok || end.Over(begin) {
-		return false, nil
+		return false, f
 	}
 	q.since = cmp.Or(q.since, begin)
 	if q.waiter == nil {
@@ -89,7 +89,12 @@ func (l *Locker) awaitPause(ctx context.Context, q *request, begin clock.Instant
 		if q.waiter != nil { // it retries for as long as its caller has asked
 			l.announcePause(q, q.waiter.Patience())
 		}
-		return false, nil
+		return false, f
+	}
+	if q.waiter == nil {
+		if refusal := l.findHolder(ctx, q); refusal != nil {
+			return false, refusal
+		}
 	}
 	l.announcePause(q, longestPause)
 	if q.waiter != nil {
@@ -100,7 +105,7 @@ func (l *Locker) awaitPause(ctx context.Context, q *request, begin clock.Instant
 			q.waiter.Report(f)
 		}
 		if err := l.nodes.Sleep(ctx, min(end.Left(now), pauseStep)); err != nil {
-			return false, err
+			return false, f.WithCause(err)
 		}
 		// A node that comes up can end the pause sooner, and a restart can prolong it. If a node is only down, it may be back in time.
 		if next, ok := l.pauseEnd(q); ok && l.admit(ctx, q, next) {
@@ -110,6 +115,18 @@ func (l *Locker) awaitPause(ctx context.Context, q *request, begin clock.Instant
 		}
 	}
 	return true, nil
+}
+
+// allowForWait adjusts the hold of a call that has waited for votes since begin. A hold that began late would also refuse
+// the next run of the work, so it counts from the start of a call that does not wait for a holder.
+func (l *Locker) allowForWait(q *request, begin clock.Instant, wasPause bool) {
+	switch now := l.nodes.Now(); {
+	case q.began == nil:
+	case wasPause && q.holdFollowsPause:
+		*q.began = jobStart{at: now, delayed: l.nodes.Pulse.TotalDelay()}
+	case wasPause, q.retriedAfter > 0: // after a brief wait, a first attempt keeps its hold, because a later instance may wait as long
+		q.retriedAfter += now.Since(begin)
+	}
 }
 
 // shedsWaiter reports whether a call of Acquire should try only once, because too many calls are waiting in a pause.

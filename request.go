@@ -27,7 +27,7 @@ type request struct {
 
 	outer        contend.Holder // of a reader: another reader of the key, inside which it runs; or nil
 	metOutage    bool           // of a scheduled job: one of its attempts has found no quorum
-	retriedAfter time.Duration  // of a scheduled job: from its first attempt to this one
+	retriedAfter time.Duration  // of a call with a hold: from its first attempt to this one
 	began        *jobStart      // of a call with a hold that does not wait; otherwise nil
 	wasSplit     bool           // the latest attempt has split the votes …
 	firstSplit   *lease.Failure // … but the one before has not, so it is not counted yet; otherwise nil
@@ -141,10 +141,13 @@ type acquireConfig struct {
 	onWait    func(reason error)
 	onWaitSet bool
 
+	holdFollowsPause bool // see seam.HoldAfterPause
+
 	// Only the redsync adapter sets these.
-	value *string       // is stored in place of a fresh token
-	limit time.Duration // of each attempt; 0 for none
-	spent time.Duration // by the adapter's call, before it made this one
+	ofAdapter bool
+	value     *string       // is stored in place of a fresh token
+	limit     time.Duration // of each attempt; 0 for none
+	spent     time.Duration // by the adapter's call, before it made this one
 }
 
 func resuming(c *acquireConfig) { c.resumes = true }
@@ -213,6 +216,9 @@ func MaxHold(d time.Duration) AcquireOption {
 // if that is set. With Resume it counts from the call of Resume. If the holder crashes or loses its
 // lock, the key stays for the TTL at most. A call that does not wait fails with ErrNoQuorum if a busy
 // process has delayed it beyond a quarter of d, because the work may have been done meanwhile.
+//
+// While no quorum of the nodes has run for d, a call first asks all nodes for a hold, which costs a round trip. One node's hold
+// then gives ErrHeld, because the others may have lost theirs in a restart. A call with Permits does not ask.
 //
 // After Release the key holds a token that cannot be resumed. It goes to all nodes, and expires at d
 // by their clocks. For as long as the Locker is open, it sends that token again to nodes that missed

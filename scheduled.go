@@ -24,7 +24,8 @@ import (
 //
 // In an outage the call [retries] for at most a quarter of minHold. If it gets neither the key nor a sign of the job, the
 // job may have run nowhere, and the error is an [ErrNotAcquired] that gives the reason. If that is another library's lock,
-// errors.As finds the refusal. Some faults can [repeat or skip a job].
+// errors.As finds the refusal. Some faults can [repeat or skip a job]. Without a minHold, the call does not retry, and waits
+// for servers that have just started as TryAcquire does.
 //
 // MinHold, MaxHold, Shared, Permits, Reentrant and several keys are refused beside this option. Calls that wait, and
 // Resume, refuse it.
@@ -153,7 +154,7 @@ func (l *Locker) judgeAttempt(ctx context.Context, q *request, err error, end cl
 	switch {
 	case errors.Is(err, ErrNoQuorum):
 		return l.explainOutage(ctx, q, err)
-	case !errors.Is(err, ErrHeld):
+	case !errors.Is(err, ErrHeld), errors.Is(err, jobretry.ErrHasRun):
 		return false, err
 	case q.job != nil:
 		return q.job.IsOutage(err), err

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/lock/jobretry"
 	"github.com/redlock-go/redlock/internal/wire"
 	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
@@ -65,28 +64,15 @@ func (l *Locker) explainRefusal(ctx context.Context, q *request, refusal error, 
 }
 
 // explainOutage asks the remaining nodes what an ErrNoQuorum hides. A retry could repeat the job if one of them has
-// another library's lock, or a hold that the other nodes have lost in a restart. Without a restart the quorum decides,
-// because a single node may keep the previous run's hold for too long. Each retry looks for the hold, because that node may
-// have been too busy to answer before.
+// another library's lock.
 func (l *Locker) explainOutage(ctx context.Context, q *request, outage error) (retry bool, _ error) {
-	votes, ok := errors.AsType[*QuorumError](outage)
-	isRefused := ok && votes.Refused > 0
-	meetsGuard := l.nodes.QuorumIn(q.forGuard(), l.nodes.Now()) > 0
 	q.metOutage = true
-	seeksHold := meetsGuard && l.nodes.Len() > 1 && q.minHold > 0 && len(q.keys) == 1 && q.permits == 1
-	if !isRefused && !seeksHold {
+	if votes, ok := errors.AsType[*QuorumError](outage); !ok || votes.Refused == 0 {
 		return true, outage
 	}
 	state, _ := l.Inspect(ctx, q.keys[0]) // the answers of a minority count too
-	if seeksHold && state != nil && slices.ContainsFunc(state.Nodes, hasLastingHold) {
-		return false, fmt.Errorf("redlock: job %s: %w: %w (%w)",
-			keyname.Quote(q.keys[0]), ErrHeld, jobretry.ErrHasRun, hide(outage, ErrNoQuorum))
-	}
-	return !isRefused || !l.mayBeForeign(state), outage
+	return !l.mayBeForeign(state), outage
 }
-
-// hasLastingHold ignores the last second of a hold, in which the next run may be due.
-func hasLastingHold(n NodeState) bool { return wire.IsReleased(n.Token) && n.TTL > time.Second }
 
 // mayBeForeign reports whether a node has another library's lock, and a quorum may have it. state may be nil.
 func (l *Locker) mayBeForeign(state *State) bool {

@@ -94,7 +94,9 @@ func (c *waitingCall) explainWait(e *QuorumError, f *lease.Failure) {
 	isHeld := errors.Is(e, ErrHeld)
 	holder := c.waiter.Holder(f)
 	start, isOwn := l.leases.HeldSince(holder)
+	deadline, hasDeadline := c.ctx.Deadline()
 	switch {
+	case q.ofAdapter:
 	case isHeld && l.isInsideReader(c.ctx, q):
 		e.cure = "this call runs inside a reader of the key, which cannot become a writer; make the outer call a writer"
 	case isHeld && isOwn && start.Over(q.since) && q.permits == 1:
@@ -102,6 +104,7 @@ func (c *waitingCall) explainWait(e *QuorumError, f *lease.Failure) {
 		e.cure = "a nested call of Do needs Reentrant; otherwise that lock's work is slow, or its Release is missing"
 	case e.cause != nil, e.metData:
 	case e.class == ErrNoQuorum && e.lasts == 0: // a longer wait does not mend a wrong password
+	case hasDeadline && time.Until(deadline) < e.lasts: // nor does it move ctx's deadline past the pause
 	case q.minHold > 0, wire.IsReleased(holder): // a call that outwaits a hold repeats the work
 	case e.isForeign:
 		e.cure = "if it is a lock, allow more with redlock.Wait"

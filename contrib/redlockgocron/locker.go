@@ -70,7 +70,7 @@ func (*Locker) String() string { return "redlockgocron.Locker" }
 //
 // Lock does not wait for a running job, and retries like [redlock.Scheduled]. Nodes that have just
 // started do not vote for one ttl. A run that is due meanwhile is skipped unless its retries outlast that
-// pause, so choose a minHold of at least five times the ttl.
+// pause, so choose a minHold of at least five times the ttl. With a minHold of 0, it waits like redlock.Locker.TryAcquire.
 func (l *Locker) Lock(ctx context.Context, key string) (gocron.Lock, error) {
 	if strings.HasSuffix(key, unnamed) {
 		return nil, ErrNoName

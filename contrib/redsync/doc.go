@@ -17,7 +17,8 @@
 // A server that has just started or failed over may have forgotten locks that are still held. So it grants no lock
 // until it has run for the expiry of that lock, which is 8 s by default. If that leaves no majority of the pools, Lock
 // and TryLock wait, whatever their number of tries, and log one line through log/slog. This also happens on a new
-// server, and after a clean restart. Holders can use Extend and Unlock meanwhile.
+// server, and after a clean restart. Holders can use Extend and Unlock meanwhile, and TryLock does not wait for a
+// key that its holder has restored.
 //
 // A call waits only if the pause ends within 65 s of its start and before the deadline of its ctx, and if fewer than
 // 1,000 calls are waiting. Otherwise it fails, unless its own tries outlast the pause and fewer than 2,000 calls are
@@ -56,6 +57,8 @@
 //     redsync returns true only once. So do not let the result choose which goroutine cleans up.
 //   - Same value: Lock leaves a key alone that already has the value of your WithGenValueFunc. redsync deletes
 //     it after a failed try, so that its next try takes the lock from the holder.
+//   - Until: it leaves out 9 % of the expiry instead of 1 %, because chrony can run a clock that fast. The key still
+//     stays for the whole expiry.
 //   - Longer expiry: Extend may leave a longer expiry that another Mutex with the same value has set.
 //   - Repair: Lock and Extend store the key again on a minority of the nodes that lacks it.
 //   - WithSetNXOnExtend: it has no effect. Extend fails if a majority lacks the key, because somebody else may

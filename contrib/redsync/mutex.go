@@ -80,7 +80,10 @@ func (m *Mutex) Value() string {
 
 // Until returns when the validity ends, and zero before Lock.
 func (m *Mutex) Until() time.Time {
-	const allowed = 0.01 // by redlock
+	allowed := 0.01 // by the Locker
+	if m.shared().redsync.user == nil {
+		allowed = defaultDriftFactor
+	}
 	until := m.current().lock.Until()
 	if until.IsZero() || m.driftFactor <= allowed {
 		return until
@@ -151,6 +154,8 @@ func (m *Mutex) acquire(ctx context.Context, tries int) error {
 	})
 }
 
+var firstAcquire = dropin.Spent(0).(redlock.AcquireOption)
+
 // await waits for the lock as long as so many tries take, unless ctx ends.
 func (m *Mutex) await(
 	ctx context.Context, locker *redlock.Locker, tries int, options []redlock.AcquireOption,
@@ -165,7 +170,7 @@ func (m *Mutex) await(
 	again := func(more ...redlock.AcquireOption) []redlock.AcquireOption {
 		return append(slices.Concat(options, more), dropin.Spent(time.Since(begin)).(redlock.AcquireOption))
 	}
-	lock, err := locker.Acquire(ctx, m.name, m.expiry, append(options, redlock.Wait(min(patience, queueFor)))...)
+	lock, err := locker.Acquire(ctx, m.name, m.expiry, append(options, firstAcquire, redlock.Wait(min(patience, queueFor)))...)
 	if mayPass(err) && ctx.Err() == nil {
 		patience += roundTripsOf(tries, locker) // only now, because a new Locker knows no round trip
 		if left := min(patience, queueFor) - time.Since(begin); left > 0 && dropin.PauseLeft(err) < left {

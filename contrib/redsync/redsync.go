@@ -76,7 +76,8 @@ func (r *Redsync) use(expiry time.Duration, f func(*redlock.Locker) error) error
 // NewMutex returns a mutex with that name.
 func (r *Redsync) NewMutex(name string, options ...Option) *Mutex {
 	m := &Mutex{
-		state: newState(r), name: strings.Clone(name), expiry: 8 * time.Second, tries: 32, timeoutFactor: 0.05,
+		state: newState(r), name: strings.Clone(name), expiry: 8 * time.Second, tries: 32,
+		driftFactor: defaultDriftFactor, timeoutFactor: 0.05,
 		delayFunc: func(int) time.Duration { return 50*time.Millisecond + rand.N(200*time.Millisecond) },
 	}
 	for _, o := range options {
@@ -133,7 +134,10 @@ func WithValue(v string) Option {
 // WithSetNXOnExtend changes nothing: Extend always repairs a minority of the nodes.
 func WithSetNXOnExtend() Option { return OptionFunc(func(m *Mutex) { m.setNXOnExtend = true }) }
 
-// WithDriftFactor sets the part of the expiry that Until leaves out. It is 0.01 at least.
+// defaultDriftFactor covers chrony, which corrects a clock by running it up to 8.3 % fast or slow.
+const defaultDriftFactor = 0.09
+
+// WithDriftFactor sets the part of the expiry that Until leaves out (default 0.09). It is 0.01 at least, or 0.09 with From.
 func WithDriftFactor(factor float64) Option {
 	return OptionFunc(func(m *Mutex) { m.driftFactor = factor })
 }

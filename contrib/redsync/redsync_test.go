@@ -42,7 +42,7 @@ func TestALockThatIsHeldIsTaken(t *testing.T) {
 		require.NoError(t, m.Lock())
 		synctest.Wait() // for the node behind the quorum
 		require.Equal(t, m.Value(), nodes[0].Client().Get(t.Context(), "orders").Val())
-		require.WithinDuration(t, time.Now().Add(8*time.Second), m.Until(), 100*time.Millisecond)
+		require.WithinDuration(t, time.Now().Add(8*time.Second*91/100), m.Until(), 100*time.Millisecond)
 
 		begin := time.Now()
 		err := rs.NewMutex("orders", redsync.WithTries(3), redsync.WithRetryDelay(time.Second)).Lock()
@@ -207,5 +207,24 @@ func TestNamesAndValuesMayBeOverwrittenOnceTheCallHasReturned(t *testing.T) {
 		require.NoError(t, err)
 		_, err = unlocker.Unlock()
 		require.NoError(t, err)
+	})
+}
+
+func TestUntilLeavesOutTheDriftOnceAndTheKeyKeepsItsExpiry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 1)
+		pooled, own := over(t, nodes.Clients()...), redsync.From(nodes.Locker())
+		expiry, least := redsync.WithExpiry(100*time.Second), redsync.WithDriftFactor(0)
+		for m, want := range map[*redsync.Mutex]float64{
+			pooled.NewMutex("default", expiry):                              91,
+			pooled.NewMutex("least", expiry, least):                         99,
+			own.NewMutex("from", expiry):                                    91,
+			own.NewMutex("from, least", expiry, least):                      91,
+			own.NewMutex("from, more", expiry, redsync.WithDriftFactor(.2)): 80,
+		} {
+			require.NoError(t, m.Lock())
+			require.InDelta(t, want, time.Until(m.Until()).Seconds(), 0.1, m)
+			require.InDelta(t, 100, nodes[0].TTL(m.Name()).Seconds(), 0.1, m)
+		}
 	})
 }

@@ -265,3 +265,29 @@ func TestTheEnvironmentChoosesTheRestartGuard(t *testing.T) {
 		require.ErrorContains(t, over(t, node.Client()).NewMutex("job").TryLock(), "set it to brief or off, or remove it")
 	})
 }
+
+func TestATryLockInAPauseDoesNotOutwaitAHolder(t *testing.T) {
+	defaultLog(t)
+	onOneNode(t, func(t *testing.T, node *redlocktest.Node) {
+		held := over(t, node.Client()).NewMutex("job")
+		require.NoError(t, held.Lock())
+		node.RestartEmpty()
+		time.Sleep(time.Second)
+		begin := time.Now()
+		require.IsType(t, &redsync.ErrTaken{}, over(t, node.Client()).NewMutex("job").TryLock())
+		requireElapsed(t, begin, 0)
+	})
+}
+
+func TestALockThatHasWaitedInVainAdvisesNoOptionOfTheLibrary(t *testing.T) {
+	defaultLog(t)
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 1)
+		nodes.RestartEmpty()
+		for _, rs := range []*redsync.Redsync{over(t, nodes.Clients()...), redsync.From(nodes.Locker())} {
+			err := rs.NewMutex("job", redsync.WithExpiry(time.Hour)).Lock()
+			require.ErrorContains(t, err, "; waited ")
+			require.NotContains(t, err.Error(), "redlock.Wait")
+		}
+	})
+}

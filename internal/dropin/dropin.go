@@ -25,7 +25,7 @@ var (
 	Limit func(d time.Duration) any
 
 	// Spent returns a redlock.AcquireOption for an acquire that continues a call which has already taken d. The time for which
-	// it may wait for young nodes is that much shorter.
+	// it may wait for young nodes is that much shorter, and its errors advise no option of the library.
 	Spent func(d time.Duration) any
 
 	// PauseLeft returns how much longer the restart guard left no quorum when an acquire failed with err. It returns 0 for

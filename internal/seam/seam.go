@@ -38,6 +38,10 @@ var (
 	// AsJob returns the redlock.AcquireOption by which the command uses the retries of Scheduled.
 	AsJob func(*jobretry.Call) any
 
+	// HoldAfterPause is the redlock.AcquireOption for a MinHold that the user has not chosen, and that only keeps apart machines
+	// which ask together. The call waits for young nodes as if it had no hold, and the hold begins after that wait.
+	HoldAfterPause any
+
 	// OnPause returns a redlock.Option that replaces the line in the log about a long wait for young nodes. tell is called once,
 	// on the goroutine of the first such call.
 	OnPause func(tell TellPause) any

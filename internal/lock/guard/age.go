@@ -62,6 +62,7 @@ type Identity struct {
 	twin     int // 1 + the node that votes for its server, if that is another one; else 0
 	runID    string
 	loading  bool
+	early    time.Duration // see Info
 	earliest clock.Instant // the earliest instant at which it can have started
 	met      clock.Instant // when it first told this run_id
 	ready    clock.Instant // since when it takes commands, at the latest
@@ -78,7 +79,7 @@ func (n *Identity) HasChanged() bool { return n.Runs > 1 || n.promoted != (clock
 // known to have lived at heard.
 func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 	if s.RunID != "" && s.RunID != n.runID {
-		n = Identity{Runs: n.Runs + 1, twin: n.twin, runID: s.RunID, loading: s.Loading, met: now}
+		n = Identity{Runs: n.Runs + 1, twin: n.twin, runID: s.RunID, loading: s.Loading, early: s.Early, met: now}
 		n.earliest, n.Started = sent.Add(-s.AtMost), now.Add(-s.AtLeast)
 		n.Booted = n.Started
 		if n.Replaced = n.Runs > 1 && !heard.Over(n.Started); n.Replaced {
@@ -111,8 +112,11 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 
 // votesIn is the rule of age: no node votes before it has run for the window, because no client can tell a new server from
 // one that has lost its keys. It returns how long a node has no vote yet; 0 or less if it has one.
+//
+// A client that meets a server in its first second dates the start earlier than all later clients do, and so waits for the rest
+// of that second too. Otherwise instances that wait with the same tick would get the key one after the other, and each run it.
 func (s *Settings) votesIn(n *Identity, r Request, now clock.Instant) time.Duration {
-	left := s.window(s.longest(r)) - now.Ago(n.Started)
+	left := s.window(s.longest(r)) + n.early - now.Ago(n.Started)
 	if s.Brief && !n.loading {
 		return min(left, Grace-now.Ago(n.ready))
 	}

@@ -14,6 +14,7 @@ import (
 type Info struct {
 	RunID           string        // with the process_id (wire.RunName); "" if the server does not tell it
 	AtLeast, AtMost time.Duration // its age
+	Early           time.Duration // in the second in which it has started, the rest of that second; otherwise 0
 	Loading         bool          // it is loading its data, and takes no commands
 	Loaded          bool          // it may have loaded data, so it may have taken no commands for a part of its age
 	ClusterDown     bool          // it stands for a Redis Cluster, whose youngest primary refuses commands with keys
@@ -55,6 +56,7 @@ func ParseInfo(text string) (s Info) {
 	}
 	if s.AtLeast, s.AtMost = max(0, uptime-time.Second), uptime+time.Second; fraction >= 0 {
 		s.AtLeast, s.AtMost = max(0, uptime-time.Second+fraction), uptime+fraction+100*time.Millisecond
+		s.Early = max(0, time.Second-uptime-fraction)
 	}
 	s.MayRejoin = s.MayRejoin && s.AtLeast < longestLoad+rejoinDelay
 	return s

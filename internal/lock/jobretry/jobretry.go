@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// ErrHasRun is wrapped together with ErrHeld if a job finds the hold of an earlier run while too many votes are withheld after
-// a restart to form a quorum. The hold may then have been seen on only one node.
+// ErrHasRun is wrapped together with ErrHeld if a call finds the hold of an earlier run that the votes would not show after a
+// restart. The hold may then have been seen on only one node.
 var ErrHasRun = errors.New("a node shows that the job has run")
 
 // patience is how long a job retries if it cannot tell when the outage will end.

@@ -14,7 +14,7 @@ import (
 // The ways in which a lease ends.
 var (
 	ErrLost     = errors.New("lock lost")
-	ErrReleased = errors.New("lock released")
+	ErrReleased = errors.New("lock already released")
 )
 
 // Reasons why a node that has answered did not grant.

@@ -21,7 +21,7 @@ func (l *Lease) Release(ctx context.Context, now clock.Instant) error {
 	l.mu.Lock()
 	if l.stage == kept || l.stage == freed || l.stage == detached {
 		l.mu.Unlock()
-		return fmt.Errorf("redlock: release %s: %w already, or detached", keyname.List(l.Keys()), ErrReleased)
+		return fmt.Errorf("redlock: release %s: %w, or detached", keyname.List(l.Keys()), ErrReleased)
 	}
 	l.checkTime(now)
 	lost, overrun := l.err, now.Since(l.until)

@@ -183,3 +183,14 @@ func (s *Set) QuorumAt(r guard.Request, now clock.Instant, afterRestarts bool) (
 }
 
 const longAgo = -24 * time.Hour
+
+// HasQuorumSince reports whether a quorum of the nodes has been contacted, and has shown no start after then.
+func (s *Set) HasQuorumSince(then clock.Instant) bool {
+	old := 0
+	for i, n := range s.nodes {
+		if n.Introduced() && !s.Guard.StartedSince(i, then) {
+			old++
+		}
+	}
+	return old >= s.Quorum
+}

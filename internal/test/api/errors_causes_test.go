@@ -15,7 +15,7 @@ import (
 
 const (
 	ownLockAdvice = " (a nested call of Do needs Reentrant; otherwise that lock's work is slow, or its Release is missing)"
-	goneEarly     = "it was deleted, evicted or released by force"
+	goneEarly     = "the key was deleted, evicted or released by force"
 )
 
 func TestAWaitForALockOfTheSameLockerNamesReentrantAndRelease(t *testing.T) {
@@ -133,7 +133,7 @@ func TestASecondReleaseSaysThatItCameTooLate(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		k := w.Hold(w.Open(), "orders", time.Minute)
 		require.NoError(t, k.Release(t.Context()))
-		require.EqualError(t, k.Release(t.Context()), `redlock: release "orders": lock released already, or detached`)
+		require.EqualError(t, k.Release(t.Context()), `redlock: release "orders": lock already released, or detached`)
 	})
 }
 

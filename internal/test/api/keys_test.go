@@ -37,7 +37,7 @@ func TestSeveralKeysAreOneLock(t *testing.T) {
 			require.InDelta(t, 10*time.Second, w.Nodes[0].TTL("lock:"+key), float64(time.Millisecond))
 		}
 		require.NoError(t, k.Release(t.Context()))
-		require.ErrorContains(t, k.Err(), `"b", "a", "c": lock released`)
+		require.ErrorContains(t, k.Err(), `"b", "a", "c": lock already released`)
 		for _, key := range keys {
 			w.RequireNoKey("lock:" + key)
 		}

@@ -167,3 +167,21 @@ func TestAHolderThatRestoresInTimeKeepsItsLockThroughThePause(t *testing.T) {
 		})
 	}
 }
+
+// The holder sees only the restart, and restores its key well within its TTL. But the server before was a successor that had
+// lost the key, and had granted it to another client.
+func TestAHolderThatHasMissedAFailoverBeforeARestartLearnsOfItsLoss(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		holder, cutOff, rejoin := openOnOwnLinks(w)
+		n, k := w.Nodes[0], w.Hold(holder, "orders", time.Minute)
+		cutOff()
+		n.RestartEmpty()
+		n.StartedAgo(time.Hour)
+		require.NoError(t, w.Hold(w.Open(), "orders", time.Minute).Release(t.Context()))
+		n.RestartEmpty()
+		time.Sleep(3 * time.Second)
+		rejoin()
+		time.Sleep(time.Second)
+		require.ErrorIs(t, k.Release(t.Context()), redlock.ErrLost)
+	})
+}

@@ -262,7 +262,10 @@ func TestATokenThatHasLostItsExpiryDoesNotPassForARun(t *testing.T) {
 func TestAJobWhoseContextEndsBeforeItFindsTheHolderIsReported(t *testing.T) {
 	for name, happens := range map[string]func(w *world.World){
 		"a refusal": func(w *world.World) { w.Hold(w.Open(), "report", jobTTL) },
-		"a restart": func(w *world.World) { restartAllButFirst(w, formerHold()) },
+		"a restart": func(w *world.World) {
+			restartAllButFirst(w, formerHold())
+			busyForTwoSeconds(w.Nodes[0]) // so the first attempt does not find the hold
+		},
 	} {
 		world.Run(t, 3, func(t *testing.T, w *world.World) {
 			ctx, cancel := context.WithCancel(t.Context())

@@ -45,6 +45,9 @@ func (r *run) try(ctx context.Context) (*redlock.Lock, error) {
 func (r *run) tryThroughOutage(ctx context.Context, begun time.Time) (*redlock.Lock, error) {
 	options, isLate := r.options(), !r.keptUntil.IsZero()
 	if !r.retries {
+		if r.scheduled {
+			options = append(options, seam.HoldAfterPause.(redlock.AcquireOption))
+		}
 		if isLate {
 			options = append(options, redlock.MinHold(max(time.Millisecond, time.Until(r.keptUntil))))
 		}

@@ -54,6 +54,7 @@ func TestARunWaitsForANewServerAndOnlyAJobDoesSoInSilence(t *testing.T) {
 		"--wait forever":               pauseLine + "$",
 		"--max-hold 20s":               pauseLine + "$",
 		"-v --wait 1m":                 pauseLine + "redlock: job: waiting; the nodes have no vote yet\n$",
+		"-E 0":                         "^$",
 		"-E 0 --min-hold 100s":         "^$",
 		"-n --min-hold 5m":             "^$",
 		"--wait forever --min-hold 5s": "^$",
@@ -75,7 +76,7 @@ func TestARunThatCannotOutlastAPauseSaysWhy(t *testing.T) {
 	for flags, end := range map[string]string{
 		"--ttl 5m":           "; --wait forever waits for its end",
 		"--ttl 5m --wait 1s": " (allow more with --wait)",
-		"-E 0":               "only if its --min-hold is five times as long",
+		"-E 0 --ttl 5m":      "--restart-guard off)",
 		"--min-hold 30s":     "; no more retries: a job waits for that pause only within a quarter of its hold",
 		"-n --min-hold 30s":  "; a job waits for that pause only within a quarter of its hold",
 	} {
@@ -108,5 +109,13 @@ func TestAJobIsNeverToldToWaitOutAPause(t *testing.T) {
 		got := runOnNewServer(t, "--ttl 5m "+flags, nil)
 		assert.Contains(t, got.error, "ends by itself", flags)
 		assert.NotContains(t, got.error, "--wait", flags)
+	}
+}
+
+func TestOnlyAHoldThatNobodyHasChosenBeginsAfterThePause(t *testing.T) {
+	for flags, want := range map[string]time.Duration{"-E 0": shortHold, "-n --min-hold 100s": 80 * time.Second} {
+		var r *run
+		runOnNewServer(t, flags, func(started *run, _ *world.World) { r = started })
+		assert.InDelta(t, want.Seconds(), r.keptUntil.Sub(r.granted).Seconds(), 0.5, flags)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/seam"
 )
 
 // execute acquires the lock, runs the command and releases the lock.
@@ -86,8 +87,8 @@ func (r *run) acquire(signals <-chan os.Signal) (*redlock.Lock, error) {
 	}
 	lock, err := r.ask(r.outer.Admit(ctx, r.locker, r.keys[0], r.shared))
 	r.granted = time.Now()
-	if r.keptUntil.IsZero() {
-		r.keptUntil = r.granted.Add(r.minHold)
+	if lock != nil && r.keptUntil.IsZero() {
+		r.keptUntil = r.granted.Add(seam.LeaseOf(lock).MinHold()) // a wait for young nodes has used up a part of minHold
 	}
 	cancel()
 	listening.Wait() // from here on signals are for the command

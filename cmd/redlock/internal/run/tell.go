@@ -57,10 +57,8 @@ func (r *run) advise(err error) error {
 		return cli.SuggestWait(err)
 	case r.wait.Option() != nil:
 		return cli.WithoutWait(err)
-	case r.minHold == 0 || r.retries || !cli.IsPause(err): // the library explains the end of its retries
+	case r.minHold == 0 || r.scheduled || r.retries || !cli.IsPause(err): // the library explains the end of its retries
 		return err
-	case r.scheduled:
-		return fmt.Errorf("%w; with --exit-held 0, a job waits for that pause only if its --min-hold is five times as long", err)
 	}
 	return fmt.Errorf("%w; a job waits for that pause only within a quarter of its hold", err)
 }

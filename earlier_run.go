@@ -1,0 +1,74 @@
+package redlock
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/lock/jobretry"
+	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/lock/round"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// After a restart, the votes may not show that a call's work is under way or done. This file asks the nodes for such a run,
+// so that the call is refused instead of repeating it. It leaves out calls with Permits, which one run does not refuse.
+
+// findLostHold returns a refusal if a node has a hold that the other nodes may have lost in a restart, so that they would
+// outvote it. Once a quorum is older than the hold, the votes decide, because a single node may keep a hold for too long.
+func (l *Locker) findLostHold(ctx context.Context, q *request) *lease.Failure {
+	if q.minHold == 0 || l.nodes.Len() == 1 || l.nodes.HasQuorumSince(l.nodes.Now().Add(-q.minHold)) {
+		return nil
+	}
+	keys := l.readKeys(ctx, q)
+	if keys == nil || keys[0].OnQuorum(l.nodes.Quorum).Holds && l.nodes.QuorumIn(q.forGuard(), l.nodes.Now()) == 0 {
+		return nil // the votes will show the holder
+	}
+	for i, hold := range keys[0].ByNode {
+		lacksHold := func(key nodeset.Readings) bool { return key.ByNode[i].Token != hold.Token }
+		// In the last second of a hold, the next run may be due. A hold on only some of the keys is that of other work.
+		if wire.IsReleased(hold.Token) && hold.Left > time.Second && !slices.ContainsFunc(keys, lacksHold) {
+			return l.refusalBy(hold, q, 0, keys[0]).WithCause(jobretry.ErrHasRun)
+		}
+	}
+	return nil
+}
+
+// findHolder returns a refusal if a quorum has one token in a key, whether or not these nodes may vote. A call that does not wait for
+// a holder asks before it waits for a pause. Otherwise it would outwait a job that has restored its key, and run the job again.
+func (l *Locker) findHolder(ctx context.Context, q *request) *lease.Failure {
+	for k, key := range l.readKeys(ctx, q) {
+		if holder := key.OnQuorum(l.nodes.Quorum); holder.Holds && (!q.shared || holder.Token != wire.Readers) {
+			return l.refusalBy(holder, q, k, key)
+		}
+	}
+	return nil
+}
+
+// readKeys returns nil for a call with Permits, and if ctx ends, which the call's next step notices.
+func (l *Locker) readKeys(ctx context.Context, q *request) []nodeset.Readings {
+	if q.permits > 1 {
+		return nil
+	}
+	keys, _ := l.nodes.Inspect(ctx, l.leases.StoredKeys(q.keys), l.timeoutOf(q), nil)
+	return keys
+}
+
+// refusalBy returns the failure of an attempt that the nodes with the holder's token in stored key k have refused, and in
+// which the gate has named the holder.
+func (l *Locker) refusalBy(holder wire.Reading, q *request, k int, found nodeset.Readings) *lease.Failure {
+	f := &lease.Failure{
+		Op: lease.OpAcquire, TTL: q.ttl, Denied: true, Key: l.leases.StoredKeys(q.keys)[k],
+		Gate:    &wire.Result{Outcome: wire.OtherToken, Holder: holder.Token, Timed: holder.Left >= 0, Left: holder.Left},
+		Tally:   round.Tally{Nodes: l.nodes.Len(), Quorum: l.nodes.Quorum},
+		Reasons: slices.Repeat([]error{round.ErrNotAsked}, l.nodes.Len()),
+	}
+	for i, r := range found.ByNode {
+		if r.Holds && r.Token == holder.Token {
+			f.Reasons[i] = lease.ErrOtherToken
+			f.Tally.Refused++
+		}
+	}
+	return f
+}
