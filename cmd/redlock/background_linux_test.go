@@ -53,7 +53,30 @@ func killAtEnd(t *testing.T, pid int) {
 	t.Cleanup(func() { _ = process.Kill() })
 }
 
-const plainWorker = `sleep 100 & echo $!`
+// Each worker prints the process id of its sleep. All but the first leave the job's process group.
+const (
+	plainWorker  = `sleep 100 & echo $!`
+	timedWorker  = `timeout 100 ` + sleeper + ` &`
+	leaderWorker = `bash -c 'set -m; sleep 100 & echo $!'`
+	// Only its parent shows that this one belongs to the job.
+	stubbornWorker = `timeout 100 env -i /bin/sh -c 'trap "" TERM; echo $$; exec /bin/sleep 100' &`
+)
+
+func TestAWorkerWithItsOwnProcessGroupKeepsTheLock(t *testing.T) {
+	t.Parallel()
+	for _, worker := range []string{timedWorker, leaderWorker} {
+		run := leaveBehind(t, worker)
+		assert.Contains(t, run.message, fmt.Sprintf("sleep (pid %d)", run.worker))
+		assert.NotContains(t, run.message, fmt.Sprintf("(pid %d)", run.daemon))
+		assert.Contains(t, run.message, "they are killed if")
+		assert.Equal(t, 1, holders("job", run.servers))
+		require.NoError(t, syscall.Kill(run.worker, syscall.SIGTERM))
+		awaitExit(t, run.Cmd)
+		assert.Zero(t, run.ProcessState.ExitCode())
+		assert.True(t, isRunning(run.daemon))
+		unlocked(t, "job", run.servers)
+	}
+}
 
 func TestABackgroundWorkerKeepsTheLockAndADaemonDoesNot(t *testing.T) {
 	t.Parallel()
@@ -75,6 +98,16 @@ func TestBackgroundWorkThatIsCutOffIsNoSuccess(t *testing.T) {
 	send := func(s syscall.Signal) func(*testing.T, leftBehind) {
 		return func(t *testing.T, run leftBehind) { require.NoError(t, run.Process.Signal(s)) }
 	}
+	// A supervisor signals every process. redlock stands still meanwhile, so that the worker always ends first.
+	sendToAll := func(s syscall.Signal) func(*testing.T, leftBehind) {
+		return func(t *testing.T, run leftBehind) {
+			send(syscall.SIGSTOP)(t, run)
+			require.NoError(t, syscall.Kill(run.worker, s))
+			awaitEnd(t, run.worker)
+			send(s)(t, run)
+			send(syscall.SIGCONT)(t, run)
+		}
+	}
 	lose := func(t *testing.T, run leftBehind) { takeAway(t, "job", run.servers) }
 	for name, test := range map[string]struct {
 		worker, flag string
@@ -88,6 +121,14 @@ func TestBackgroundWorkThatIsCutOffIsNoSuccess(t *testing.T) {
 		"HUP":              {plainWorker, "--grace=5s", send(syscall.SIGHUP), 129},
 		"max-hold":         {plainWorker, "--max-hold=6s", func(*testing.T, leftBehind) {}, cli.ExitLost},
 		"a lost lock":      {plainWorker, "--ttl=" + witnessTTL, lose, cli.ExitLost},
+		"ALRM":             {plainWorker, "--grace=5s", send(syscall.SIGALRM), 142},
+		"TERM to all":      {plainWorker, "--grace=5s", sendToAll(syscall.SIGTERM), 143},
+		"HUP to all":       {plainWorker, "--grace=5s", sendToAll(syscall.SIGHUP), 129},
+
+		"own group, INT":             {leaderWorker, "--grace=5s", send(syscall.SIGINT), 130},
+		"own group, HUP":             {leaderWorker, "--grace=5s", send(syscall.SIGHUP), 129},
+		"own group, TERM is ignored": {stubbornWorker, "--grace=1s", send(syscall.SIGTERM), 143},
+		"own group, a lost lock":     {timedWorker, "--ttl=" + witnessTTL, lose, cli.ExitLost},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -105,13 +146,15 @@ func TestBackgroundWorkThatIsCutOffIsNoSuccess(t *testing.T) {
 
 func TestTheKeeperKillsBackgroundWorkButNoDaemon(t *testing.T) {
 	t.Parallel()
-	run := leaveBehind(t, plainWorker)
-	keeper := keeperOf(t, run.Cmd)
-	require.NoError(t, run.Process.Kill())
-	awaitExit(t, run.Cmd)
-	awaitEnd(t, run.worker)
-	awaitEnd(t, keeper)
-	assert.True(t, isRunning(run.daemon))
+	for _, worker := range []string{plainWorker, leaderWorker, stubbornWorker} {
+		run := leaveBehind(t, worker)
+		keeper := keeperOf(t, run.Cmd)
+		require.NoError(t, run.Process.Kill())
+		awaitExit(t, run.Cmd)
+		awaitEnd(t, run.worker)
+		awaitEnd(t, keeper)
+		assert.True(t, isRunning(run.daemon))
+	}
 }
 
 func TestCtrlCEndsBackgroundWorkAndTheCallingScript(t *testing.T) {

@@ -8,25 +8,27 @@ import (
 	"time"
 )
 
-// awaitBackground waits for the processes that remain in the group of a command that has ended by itself. It returns when
-// they have ended, or when somebody wants them to end.
+// awaitBackground waits for the background processes of a command that has ended by itself. Those are the members of its
+// group, and its marked processes in our session, as after "timeout 60 worker &". It returns when they have ended, or when
+// somebody wants them to end.
 func (c *Child) awaitBackground() {
 	// A shell makes its background processes ignore Ctrl-C, so the key must come to us.
 	c.terminal.takeBack(c.pgid)
 	quiet := time.After(quietWait)
 	pause, deadLooks := time.Millisecond, 0
 	for {
-		lives := reapGroup(c.pgid)
-		empty := isEmpty(c.pgid)
 		// A zombie stays in the group until its parent waits for it. One look for living processes is not enough, because it
 		// misses a child whose parent has forked and exited during the look.
-		if !lives && !empty && isDead(c.pgid) {
+		if !c.gone && !reapGroup(c.pgid) && isDead(c.pgid) {
 			pause = lookForGroup
 			deadLooks++
 		} else {
 			deadLooks = 0
 		}
-		if c.endWait(empty || deadLooks == 3) {
+		if !c.gone && (deadLooks == 3 || isEmpty(c.pgid)) {
+			c.forgetGroup()
+		}
+		if c.endWait(c.gone && !c.hasStraysInSession()) {
 			return
 		}
 		select {
@@ -41,27 +43,49 @@ func (c *Child) awaitBackground() {
 	}
 }
 
-// endWait reports whether the wait for background processes is over, and then settles the status.
+// forgetGroup ends all signals to the group, whose number may pass to another while we wait for the strays.
+func (c *Child) forgetGroup() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.gone = true
+	c.tree.follow(0, 0)
+	c.keeper.tell("group %d", noGroup)
+}
+
+// hasStraysInSession must be called after the group was found empty, or it would miss a process that is just leaving the group.
+func (c *Child) hasStraysInSession() bool {
+	for range sureLooks {
+		if strays(mark{variable: c.mark, inSession: true}, noGroup, 0) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// endWait reports whether the wait for background processes is over.
 func (c *Child) endWait(gone bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !gone && !c.ending {
-		return false
+	if !gone {
+		c.seenAt = time.Now()
 	}
-	// SIGHUP may end the processes or make them reload. If they end just after it, we assume the former.
-	if c.cutBy != 0 && (c.ending || time.Since(c.cutAt) < time.Second) {
-		c.exit = cutOff(c.exit, c.cutBy)
-	}
-	c.gone = gone
-	c.free = !c.ending
-	return true
+	c.free = gone && !c.ending
+	return gone || c.ending
 }
 
-// noteCut records a signal for the background processes, unless they have just ended. It is called with mu held.
+// noteCut records a signal for the background processes. It does so even if they have ended, because a supervisor may have
+// sent the signal to them too. It is called with mu held.
 func (c *Child) noteCut(s syscall.Signal) {
-	if !isGone(c.pgid) {
+	if c.waits && !c.ending {
 		c.cutBy, c.cutAt = s, time.Now()
 	}
+}
+
+// wasCut reports whether a signal has ended the background work. It is called with mu held.
+func (c *Child) wasCut() bool {
+	// SIGHUP may end the processes or make them reload. If they end just after it, we assume the former.
+	endedAtSignal := !c.seenAt.IsZero() && c.seenAt.Sub(c.cutAt) < time.Second
+	return c.cutBy != 0 && (c.ending || endedAtSignal)
 }
 
 func (c *Child) onLongWait() {
@@ -69,11 +93,11 @@ func (c *Child) onLongWait() {
 		_ = c.Terminate() // the kill follows
 		return
 	}
-	names := namesInGroup(c.pgid)
-	if len(names) == 0 {
+	names := backgroundNames(c.group(), c.markToEnd())
+	if len(names) == 0 && !c.gone && !isGone(c.pgid) {
 		names = []string{fmt.Sprintf("process group %d", c.pgid)}
 	}
-	if c.onWait != nil && !isGone(c.pgid) {
+	if c.onWait != nil && len(names) > 0 {
 		c.onWait(names)
 	}
 }
@@ -90,17 +114,19 @@ func (c *Child) controlBackground(s syscall.Signal) {
 	}
 }
 
-// spareDaemons narrows the job to its group and the descendants of the group's members, also for the keeper.
+// spareDaemons narrows the job to its background processes and their descendants, also for the keeper.
 func (c *Child) spareDaemons() {
-	c.tree.forgetOrphans()
+	c.tree.spareDaemons(c.markToEnd())
 	c.keeper.tell("spare")
 }
 
-// markToEnd returns the mark of the daemons that end with the job, or "" if they are spared. Only watch may call it
-// without mu.
-func (c *Child) markToEnd() string {
-	if c.waits {
-		return ""
+// markToEnd returns the mark of the strays that end with the job. Only watch may call it without mu.
+func (c *Child) markToEnd() mark { return mark{variable: c.mark, inSession: c.waits} }
+
+// group returns the command's process group, or noGroup once that is gone. Only watch may call it without mu.
+func (c *Child) group() int {
+	if c.gone {
+		return noGroup
 	}
-	return c.mark
+	return c.pgid
 }

@@ -40,6 +40,7 @@ func (c *Child) awaitBackground() {
 			return
 		}
 		c.mu.Lock()
+		c.waited = true
 		ending := c.ending
 		c.mu.Unlock()
 		switch {
@@ -59,9 +60,14 @@ func (c *Child) awaitBackground() {
 	}
 }
 
-// noteEnding records that a signal is about to end the job. It is called with mu held.
+// noteEnding records that a signal is about to end the job. After a wait, the signal counts even if no process is left,
+// because the end of the console or the session reaches them all at once. It is called with mu held.
 func (c *Child) noteEnding(s syscall.Signal) {
-	if c.waits && !c.ending {
+	switch {
+	case c.ending:
+	case c.waited:
+		c.cutBy = s
+	case c.waits && !c.ended:
 		if pids, err := c.others(); err != nil || len(pids) > 0 {
 			c.cutBy = s
 		}

@@ -29,15 +29,16 @@ type Child struct {
 	pausing  bool           // we have passed on a Ctrl-Z, and the command has not stopped yet; only watch uses it
 	changes  chan os.Signal // SIGCHLD: the command has ended or was stopped
 	control  chan os.Signal // the signals of job control, sent to us
+	reaped   chan struct{}  // closed when exited is set
 	over     chan struct{}
 
 	wasKilled, hadOthers bool // see StoppedOthers; only watch writes them
 	exit                 int  // see Status; only watch writes it
 
 	mu        sync.Mutex // no signal is sent during a wait: after it, the group may be another one's
-	gone      bool       // pgid is nobody's, or no longer ours
+	gone      bool       // pgid is nobody's, or no longer ours; only watch writes it
 	free      bool       // the job has ended by itself: its remaining processes run on; only watch writes it
-	waits     bool       // the command has ended by itself, and its group is awaited; only watch writes it
+	waits     bool       // the command has ended by itself, and background processes are awaited; only watch writes it
 	suspended bool       // whether the command goes on is decided when we do
 	ending    bool       // somebody wants the command to end, with all its processes
 	allAsked  bool       // all its processes have got a signal to end
@@ -45,8 +46,9 @@ type Child struct {
 	killed    bool
 	unkept    bool // the keeper is gone
 
-	cutBy syscall.Signal // the last signal that may have ended background work, or 0
-	cutAt time.Time
+	cutBy  syscall.Signal // the last signal that may have ended background work, or 0
+	cutAt  time.Time
+	seenAt time.Time // when the wait last found background processes; zero if it never has
 }
 
 // watch returns when the command has ended, and the processes that [Child.Done] waits for.
@@ -120,10 +122,11 @@ func (c *Child) look() syscall.WaitStatus {
 		return status
 	}
 	c.exited = true
+	close(c.reaped)
 	othersMayStay := !c.ending && !c.single
 	c.wasKilled = othersMayStay && showsKill(status)
 	byItself := othersMayStay && !c.wasKilled
-	c.free = byItself && (c.close || isEmpty(c.pgid))
+	c.free = byItself && (c.close || isEmpty(c.pgid) && !c.hasStraysInSession())
 	c.gone = c.free
 	if byItself && !c.free {
 		c.waits = true
@@ -158,8 +161,9 @@ func (c *Child) Unkept() bool {
 }
 
 // Done is closed when the command has ended and was waited for, and the terminal is ours again.
-// Done also waits until the command's process group is empty, unless [Config.Close] is set. Daemons, which have left the
-// group, run on. If the command was killed or asked to end, or [Config.SingleChild] is set, Done waits for all processes.
+// Unless [Config.Close] is set, Done also waits for the command's process group, and on Linux for its marked processes in
+// our session. Daemons, which have left both, run on.
+// If the command was killed or asked to end, or [Config.SingleChild] is set, Done waits for all processes.
 func (c *Child) Done() <-chan struct{} { return c.over }
 
 // LeftOthers reports whether the command has ended by itself, and processes that it started run on.
@@ -170,9 +174,16 @@ func (c *Child) LeftOthers() bool { return c.free && c.hasOthers() }
 func (c *Child) StoppedOthers() bool { return c.hadOthers }
 
 func (c *Child) hasOthers() bool {
-	return !isGone(c.pgid) || strays(c.mark, c.pgid, 0)+c.tree.signal(0) > 0
+	return !isGone(c.pgid) || strays(mark{variable: c.mark}, c.pgid, 0)+c.tree.signal(0) > 0
 }
 
 // Status is the command's exit status, or 128+n if signal n ended it. If the command has succeeded, but signal n has cut
-// off its background processes, it is 128+n too. Call it after Done.
-func (c *Child) Status() int { return c.exit }
+// off its background processes, it is 128+n too. Call it after Done. A later [Child.Forward] can still change it.
+func (c *Child) Status() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.wasCut() {
+		return cutOff(c.exit, c.cutBy)
+	}
+	return c.exit
+}

@@ -27,6 +27,7 @@ type Child struct {
 	ended   bool
 	ending  bool           // somebody wants the command to end
 	waits   bool           // the command has ended by itself, and the other processes are awaited
+	waited  bool           // that wait has found a process
 	cutBy   syscall.Signal // what has ended that wait, or 0
 	job     windows.Handle
 	process windows.Handle // keeps the process id from being given to another one; both are closed when ended is set
@@ -166,14 +167,14 @@ func (c *Child) wait() {
 
 // Forward sends a Ctrl-Break, whatever the signal: a separate process group does not hear Ctrl-C.
 // It fails without a console. If only background processes are left, they are killed after [Config.Grace].
-// After Done it does nothing, and neither do Terminate and Kill.
+// After Done, the signal only counts for [Child.Status].
 func (c *Child) Forward(s os.Signal) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.noteEnding(s.(syscall.Signal))
 	if c.ended {
 		return nil
 	}
-	c.noteEnding(s.(syscall.Signal))
 	if err := windows.GenerateConsoleCtrlEvent(windows.CTRL_BREAK_EVENT, uint32(c.cmd.Process.Pid)); err != nil {
 		return fmt.Errorf("send Ctrl-Break to process group %d: %w", c.cmd.Process.Pid, err)
 	}
@@ -215,8 +216,10 @@ func (c *Child) StoppedOthers() bool { return false }
 func (c *Child) Done() <-chan struct{} { return c.over }
 
 // Status is the command's exit code, 1 after Kill. If the command has succeeded, but signal n has cut off its background
-// processes, it is 128+n. Call it after Done.
+// processes, it is 128+n. Call it after Done. A later [Child.Forward] can still change it.
 func (c *Child) Status() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	status := c.cmd.ProcessState.ExitCode()
 	if c.cutBy != 0 {
 		return cutOff(status, c.cutBy)

@@ -87,6 +87,21 @@ func TestBackgroundWorkIsAwaitedAndIsNoSuccessIfCutOff(t *testing.T) {
 	}
 }
 
+// The end of a console reaches all its processes, and the background process may end first.
+func TestASignalJustAfterTheWaitForBackgroundWorkCounts(t *testing.T) {
+	input, feed, err := os.Pipe()
+	require.NoError(t, err)
+	defer func() { _ = input.Close() }()
+	c, _ := start(t, Config{
+		Argv: []string{roletest.Program(), "copy"}, Env: roletest.Playing("leave"), stdin: input,
+		OnWait: func([]string) { _ = feed.Close() },
+	})
+	waitFor(t, c)
+	require.Zero(t, c.Status())
+	require.NoError(t, c.Terminate())
+	assert.Equal(t, 143, c.Status())
+}
+
 func TestWithCloseWhatACommandLeavesRunsOn(t *testing.T) {
 	input, feed, err := os.Pipe()
 	require.NoError(t, err)

@@ -19,8 +19,9 @@ import (
 // processes have made. So does an orphan that redlock has adopted. Its methods are safe for concurrent use.
 type descendants struct {
 	mu      sync.Mutex
-	group   int // of the command; 0 before it has started, and once it is empty, because the number may be reused
-	adopter int // the process that adopts the command's orphans and no others, or 0
+	group   int  // of the command; 0 before it has started, and once it is empty, because the number may be reused
+	adopter int  // the process that adopts the command's orphans and no others, or 0
+	mark    mark // of further processes that belong to the command
 
 	members   map[int]process
 	outsiders map[int]bool // so that a look reads only what is new
@@ -38,7 +39,7 @@ type process struct {
 const outsidersLast = 5 * time.Second
 
 func readProcess(pid int) (p process, ok bool) {
-	const state, parent, group, session, start = 0, 4 - 3, 5 - 3, 6 - 3, 22 - 3 // numbers in proc(5)
+	const state, parent, group, session, threads, start = 0, 4 - 3, 5 - 3, 6 - 3, 20 - 3, 22 - 3 // numbers in proc(5)
 	fields := statOf(pid)
 	if len(fields) <= start {
 		return p, false
@@ -46,7 +47,8 @@ func readProcess(pid int) (p process, ok bool) {
 	p.parent, _ = strconv.Atoi(fields[parent])
 	p.group, _ = strconv.Atoi(fields[group])
 	p.session, _ = strconv.Atoi(fields[session])
-	p.start, p.isZombie = fields[start], fields[state] == "Z"
+	p.start = fields[start]
+	p.isZombie = fields[state] == "Z" && fields[threads] == "1" // the state is only that of the first thread
 	return p, true
 }
 
@@ -62,11 +64,12 @@ func (d *descendants) follow(group, adopter int) {
 	d.group, d.adopter = group, adopter
 }
 
-// forgetOrphans leaves only the group and the descendants of its members as the command's processes.
-func (d *descendants) forgetOrphans() {
+// spareDaemons leaves only the group, the processes with m, and the descendants of both as the command's processes.
+func (d *descendants) spareDaemons(m mark) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.adopter, d.members = 0, nil
+	d.mark = m
+	d.adopter, d.members, d.outsiders = 0, nil, nil
 }
 
 // note remembers the processes that belong to the command now. After their parents have ended, that may not show any more.
@@ -96,8 +99,7 @@ func (d *descendants) note() {
 
 // takeMembers moves the processes that belong to the command from others to its result.
 func (d *descendants) takeMembers(others map[int]process) map[int]process {
-	members, made := make(map[int]process), make(map[int]bool) // made has the numbers of groups and sessions
-	ownSession, _ := unix.Getsid(0)
+	members, made := make(map[int]process), make(map[int]bool)      // made has the numbers of groups and sessions
 	adopts := d.adopter == os.Getpid() || d.adopter == os.Getppid() // or else it has ended
 	hasGroup := false
 	for count := -1; count < len(members); {
@@ -106,7 +108,8 @@ func (d *descendants) takeMembers(others map[int]process) map[int]process {
 			_, hasParent := members[p.parent]
 			isInGroup := d.group != 0 && p.group == d.group
 			isAdopted := adopts && d.adopter != 0 && p.parent == d.adopter && !isOwn(pid)
-			if !isInGroup && !hasParent && !isAdopted && !made[p.group] && !made[p.session] && d.members[pid].start != p.start {
+			isKnown := d.members[pid].start == p.start
+			if !isInGroup && !hasParent && !isAdopted && !made[p.group] && !made[p.session] && !isKnown && !d.mark.isOn(pid) {
 				continue
 			}
 			members[pid], made[pid], hasGroup = p, true, hasGroup || isInGroup
@@ -135,14 +138,14 @@ func (d *descendants) signal(s syscall.Signal) (found int) {
 	return found
 }
 
-// askOrphans sends one SIGTERM to each process of the command that lacks mark, and has no parent left that could pass the
+// askOrphans sends one SIGTERM to each process of the command that lacks m, and has no parent left that could pass the
 // signal on. Many workers drop their task at a second one.
-func (d *descendants) askOrphans(mark string) {
+func (d *descendants) askOrphans(m mark) {
 	d.note()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for pid, p := range d.members {
-		if _, hasParent := d.members[p.parent]; !hasParent && !slices.Contains(d.asked, pid) && !isMarked(pid, mark) {
+		if _, hasParent := d.members[p.parent]; !hasParent && !slices.Contains(d.asked, pid) && !m.isOn(pid) {
 			d.asked = append(d.asked, pid)
 			p.signal(pid, syscall.SIGTERM)
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	lookForGroup = 10 * time.Millisecond // how often
+	lookForGroup = 10 * time.Millisecond // how often, at most
 	lastLooks    = 20                    // after a kill: dead processes without a waiting parent stay for ever
 )
 
@@ -28,10 +28,9 @@ func (c *Child) awaitRest() {
 	if c.grace != 0 {
 		defer time.AfterFunc(c.grace, func() { _ = c.Kill() }).Stop()
 	}
-	tick := time.NewTicker(lookForGroup)
-	defer tick.Stop()
-	rest := straysOf{mark: c.markToEnd(), group: c.pgid, tree: &c.tree}
+	rest := straysOf{mark: c.markToEnd(), group: c.group(), tree: &c.tree}
 	for looks := lastLooks; looks > 0; {
+		begin := time.Now()
 		gone, killed := c.lookForGroup()
 		if gone { // only now, because the group has had its signal
 			c.tree.askOrphans(rest.mark)
@@ -42,7 +41,7 @@ func (c *Child) awaitRest() {
 		if killed {
 			looks--
 		}
-		<-tick.C
+		time.Sleep(rest.pauseAfter(time.Since(begin)))
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -103,15 +102,13 @@ func (c *Child) noteDescendants() {
 func (c *Child) end(s syscall.Signal) error {
 	c.noteDescendants()
 	c.mu.Lock()
+	c.noteCut(s)
 	if c.free {
 		c.mu.Unlock()
 		return nil
 	}
 	if c.waits {
 		c.tree.note() // the signal may end parents, and their orphans would then look like daemons
-		if !c.ending {
-			c.noteCut(s)
-		}
 		if s != syscall.SIGKILL {
 			s = syscall.SIGTERM // a shell makes its background processes ignore INT and QUIT
 		}
@@ -122,10 +119,10 @@ func (c *Child) end(s syscall.Signal) error {
 	if err == nil && s == syscall.SIGTERM && !c.suspended {
 		err = c.signal(syscall.SIGCONT)
 	}
-	pgid, mark := c.pgid, c.markToEnd()
+	pgid, waits := c.pgid, c.waits
 	c.mu.Unlock()
-	if pgid != 0 {
-		strays(mark, pgid, s)
+	if pgid != 0 && !waits {
+		strays(mark{variable: c.mark}, pgid, s)
 	}
 	if s == syscall.SIGKILL {
 		c.tree.signal(s)
@@ -133,8 +130,12 @@ func (c *Child) end(s syscall.Signal) error {
 	return err
 }
 
-// signal is to be called with mu held. That nobody is there to get it is no error: look will tell.
+// signal sends s to the group, or to all background processes once they are awaited. It is to be called with mu held.
+// That nobody is there to get it is no error: look will tell.
 func (c *Child) signal(s syscall.Signal) error {
+	if c.waits && !c.free {
+		defer strays(c.markToEnd(), c.group(), s) // after the group, which a process may be leaving
+	}
 	if c.gone || c.pgid == 0 {
 		return nil
 	}

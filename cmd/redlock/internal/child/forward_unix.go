@@ -11,10 +11,13 @@ import (
 // Forward sends a signal to the group. A signal to end goes to all processes of the command, and Done waits for all of
 // them. With [Config.SingleChild] only the command gets the signal, and the others get SIGTERM once the command has
 // exited for any reason. While only background processes are left, a signal to end reaches them as SIGTERM. After Done,
-// Forward does nothing, like Terminate and Kill.
+// the signal only counts for [Child.Status], because its sender may have ended the background processes with it.
 func (c *Child) Forward(s os.Signal) error {
 	number := s.(syscall.Signal)
 	ends := number == syscall.SIGTERM || number == syscall.SIGINT || number == syscall.SIGQUIT || number == syscall.SIGABRT
+	if hasExited(c.pgid) { // so the signal is not for the command, whose status would hide what it cuts off
+		<-c.reaped
+	}
 	switch {
 	case c.single:
 		return c.signalCommand(number)
@@ -27,7 +30,7 @@ func (c *Child) Forward(s os.Signal) error {
 func (c *Child) signalGroup(s syscall.Signal) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.waits && !c.ending && EndsWaitAtTerminal(s) {
+	if s != syscall.SIGWINCH && s != syscall.SIGTSTP { // any other signal ends a process that has no handler
 		c.noteCut(s)
 	}
 	return c.signal(s)

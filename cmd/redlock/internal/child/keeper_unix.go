@@ -22,7 +22,7 @@ import (
 //	mark NAME=value   how to find processes outside the group
 //	adopter 4710      the process that adopts the command's orphans, or 0
 //	on 15000 86400    the command may go on for so many milliseconds from that time of systemMillis
-//	group 4711        the process group of the command
+//	group 4711        the process group of the command, or -1 once that is empty
 //	spare             the command has ended by itself, so its daemons are no longer killed
 //	done              the command has ended, and so does the keeper
 type keeper struct {
@@ -108,7 +108,7 @@ func Keep(in io.Reader) {
 // target is how the keeper finds the processes of the command.
 type target struct {
 	group, adopter int
-	mark           string
+	mark           mark
 	tree           descendants
 	noteAt         time.Time // when to look for new descendants
 }
@@ -116,15 +116,16 @@ type target struct {
 func (t *target) learn(what, value string) {
 	switch what {
 	case "mark":
-		t.mark = value
+		t.mark.variable = value
 	case "group":
 		t.group, _ = strconv.Atoi(value)
 		t.tree.follow(t.group, t.adopter)
 	case "adopter":
 		t.adopter, _ = strconv.Atoi(value)
 	case "spare":
-		t.mark = ""
-		t.tree.forgetOrphans()
+		t.adopter = 0
+		t.mark.inSession = true
+		t.tree.spareDaemons(t.mark)
 	}
 }
 

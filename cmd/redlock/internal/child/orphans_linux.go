@@ -44,6 +44,12 @@ func endedChild() int {
 	return int(*(*int32)(unsafe.Add(unsafe.Pointer(&info), offset)))
 }
 
+// hasExited reports whether a child of ours has ended, and has not been waited for.
+func hasExited(pid int) bool {
+	var info unix.Siginfo
+	return unix.Waitid(unix.P_PID, pid, &info, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil) == nil && info.Signo != 0
+}
+
 func isOwn(pid int) bool {
 	family.Lock()
 	defer family.Unlock()

@@ -26,6 +26,7 @@ func Start(config Config) (*Child, error) {
 		mayGoOn: config.MayGoOn,
 		changes: make(chan os.Signal, 1),
 		control: make(chan os.Signal, 8),
+		reaped:  make(chan struct{}),
 		over:    make(chan struct{}),
 	}
 	if c.mayGoOn == nil {

@@ -72,8 +72,8 @@ func (c *Child) goOn(may bool) {
 	}
 	if c.waits && !c.ending {
 		c.tree.note()
-		c.noteCut(syscall.SIGKILL)
 	}
+	c.noteCut(syscall.SIGKILL)
 	c.ending, c.killed = true, true
 	_ = c.signal(syscall.SIGKILL)
 }

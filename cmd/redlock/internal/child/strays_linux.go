@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -18,22 +17,32 @@ import (
 // strays sends a signal to the processes of a command outside its group, as daemons are, and
 // returns how many there are. The mark in their environment gives them away. It misses a process
 // that has cleared its environment, or runs as another user; see [descendants].
-func strays(mark string, pgid int, s syscall.Signal) (found int) {
-	if mark == "" {
-		return 0
-	}
+func strays(m mark, pgid int, s syscall.Signal) (found int) {
 	for _, pid := range processes() {
+		if !m.covers(pid) { // which saves most processes the handle
+			continue
+		}
 		process, err := os.FindProcess(pid) // before the look: the number may be another's a moment later
 		if err != nil {
 			continue
 		}
-		if group, _ := unix.Getpgid(pid); group != pgid && isMarked(pid, mark) && process.Signal(s) == nil {
+		if group, _ := unix.Getpgid(pid); group != pgid && m.isOn(pid) && process.Signal(s) == nil {
 			found++
 		}
 		_ = process.Release()
 	}
 	return found
 }
+
+// covers reports whether a process is where the mark counts.
+func (m mark) covers(pid int) bool {
+	session, _ := unix.Getsid(pid)
+	return m.variable != "" && (!m.inSession || session == ownSession)
+}
+
+func (m mark) isOn(pid int) bool { return m.covers(pid) && isMarked(pid, m.variable) }
+
+var ownSession, _ = unix.Getsid(0)
 
 // execPatience is how many ms a process gets to finish an exec, during which it shows no environment.
 const execPatience = 200
@@ -78,19 +87,24 @@ func hasNoEnvironment(pid int) bool {
 }
 
 // isDead reports whether all processes of a group have ended, though some parents have not waited
-// for them.
-func isDead(pgid int) bool {
-	all := processes()
-	return len(all) > 0 && !slices.ContainsFunc(all, func(pid int) bool {
-		group, _ := unix.Getpgid(pid)
-		return group == pgid && !isZombie(pid)
-	})
+// for them. A group that shows no process is not dead, because hidepid hides the processes of other users.
+func isDead(pgid int) (dead bool) {
+	for _, pid := range processes() {
+		if group, _ := unix.Getpgid(pid); group != pgid {
+			continue
+		}
+		if p, _ := readProcess(pid); !p.isZombie {
+			return false
+		}
+		dead = true
+	}
+	return dead
 }
 
-// namesInGroup names the living processes of a group.
-func namesInGroup(pgid int) (names []string) {
+// backgroundNames names the living processes that are in a group or have a mark.
+func backgroundNames(pgid int, m mark) (names []string) {
 	for _, pid := range processes() {
-		if group, _ := unix.Getpgid(pid); group == pgid && !isZombie(pid) {
+		if group, _ := unix.Getpgid(pid); (group == pgid || m.isOn(pid)) && !isZombie(pid) {
 			program, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
 			names = append(names, processName(string(bytes.TrimSpace(program)), pid))
 		}

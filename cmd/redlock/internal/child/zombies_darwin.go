@@ -15,8 +15,8 @@ func isDead(pgid int) bool {
 	return err == nil && len(members) > 0 && !slices.ContainsFunc(members, isAlive)
 }
 
-// namesInGroup names the living processes of a group.
-func namesInGroup(pgid int) (names []string) {
+// backgroundNames names the living processes of a group.
+func backgroundNames(pgid int, _ mark) (names []string) {
 	members, _ := unix.SysctlKinfoProcSlice("kern.proc.pgrp", pgid)
 	for _, p := range members {
 		if p.Proc.P_stat != zombie {

@@ -4,4 +4,4 @@ package child
 
 func isDead(int) bool { return false }
 
-func namesInGroup(int) []string { return nil }
+func backgroundNames(int, mark) []string { return nil }

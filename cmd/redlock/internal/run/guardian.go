@@ -78,6 +78,12 @@ func (g *guardian) watch(p process, signals <-chan os.Signal) (failed error) {
 	for {
 		select {
 		case <-p.Done():
+			for range len(signals) { // they may have ended the command's processes too
+				g.forward(p, <-signals)
+			}
+			if g.keeperLimit() <= 0 && g.lock.Err() == nil { // no status shows that the keeper has killed background work
+				g.stopped.Store(true)
+			}
 			if failed == nil && g.stopped.Load() {
 				failed = g.failure(g.left())
 				g.tell("%w; the command was stopped at the time, and has been killed", failed)
@@ -141,8 +147,8 @@ const patienceWithNodes = 500 * time.Millisecond
 var errNotConfirmed = errors.New("the nodes have not confirmed the release; the lock is free after its ttl")
 
 // awaitRelease waits for a release. Hung nodes delay it by up to the node timeout. That is too long
-// if somebody wants us to end.
-func (g *guardian) awaitRelease(signals <-chan os.Signal, release func() error) error {
+// if somebody wants us to end. p still learns of signals, because a supervisor may reach its processes before us.
+func (g *guardian) awaitRelease(p process, signals <-chan os.Signal, release func() error) error {
 	released := make(chan error, 1)
 	go func() { released <- release() }() // it ends with the program at the latest
 	var late <-chan time.Time
@@ -154,7 +160,7 @@ func (g *guardian) awaitRelease(signals <-chan os.Signal, release func() error) 
 		case err := <-released:
 			return err
 		case s := <-signals:
-			g.asked = g.asked || asksToEnd(s)
+			g.forward(p, s)
 		case <-late:
 			return errNotConfirmed
 		}

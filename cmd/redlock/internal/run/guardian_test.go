@@ -415,12 +415,42 @@ func TestTheEndWaitsForHungNodesOnlyIfNobodyMinds(t *testing.T) {
 			}
 			var g guardian
 			begun := time.Now()
-			err := g.awaitRelease(signals, func() error { time.Sleep(5 * time.Second); return nil })
+			err := g.awaitRelease(newStubProcess(), signals, func() error { time.Sleep(5 * time.Second); return nil })
 			assert.Equal(t, want, time.Since(begun))
 			assert.Equal(t, asked, err != nil)
 			time.Sleep(5 * time.Second) // the release ends
 		})
 	}
+}
+
+func TestTheCommandLearnsOfASignalThatArrivesAtItsEndOrDuringTheRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for range 20 { // select chooses at random
+			g, p := guardian{lock: newStubLock(time.Minute)}, newStubProcess()
+			signals := make(chan os.Signal, 1)
+			signals <- syscall.SIGTERM
+			p.end()
+			require.NoError(t, g.watch(p, signals))
+			require.Equal(t, []string{"terminated at 0s"}, p.events)
+
+			signals <- syscall.SIGHUP
+			require.NoError(t, g.awaitRelease(p, signals, func() error { time.Sleep(time.Millisecond); return nil }))
+			require.Equal(t, []string{"terminated at 0s", "hangup at 0s"}, p.events)
+		}
+	})
+}
+
+// The keeper kills shortly before the end of the validity, and redlock may wake up between the two.
+func TestAJobThatEndsWhenTheKeepersKillIsDueHasFailed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, p := newStubLock(time.Minute), newStubProcess()
+		g := guardian{lock: l, reserve: 500 * time.Millisecond, tell: func(string, ...any) {}}
+		time.AfterFunc(100*time.Millisecond, func() {
+			l.suspend(l.Validity() - 200*time.Millisecond)
+			p.end()
+		})
+		assert.ErrorContains(t, g.watch(p, nil), "was paused")
+	})
 }
 
 func TestTheNodesAreNotBlamedForAPauseOfTheMachine(t *testing.T) {

@@ -58,7 +58,7 @@ func (r *run) hold(lock *redlock.Lock, signals <-chan os.Signal) error {
 	if c.StoppedOthers() {
 		r.tell("the command's status %d means that it was killed, so the processes that it started were stopped too", c.Status())
 	}
-	released := r.release(lock, c.Status(), func(step func() error) error { return g.awaitRelease(signals, step) })
+	released := r.release(lock, c.Status(), func(step func() error) error { return g.awaitRelease(c, signals, step) })
 	if key := r.app.MissedKey; key != nil { // at once, because the release may have woken another job of our caller
 		child.PassKey(key)
 	}

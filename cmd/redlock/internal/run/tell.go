@@ -46,7 +46,7 @@ func (r *run) tellBackground(processes []string) {
 		names += " and others"
 	}
 	r.say("the command has ended, but the lock is kept until its background processes end: %s; "+
-		"if they need no lock, add -o (--close)", names)
+		"they are killed if this run is stopped, reaches --max-hold or loses the lock; if they need no lock, add -o (--close)", names)
 }
 
 // advise adds to an acquire's error what would help, or why a job has not outlasted a pause. It never suggests --wait for a
