@@ -162,8 +162,8 @@ func (c *Child) Unkept() bool {
 
 // Done is closed when the command has ended and was waited for, and the terminal is ours again.
 // Unless [Config.Close] is set, Done also waits for the command's process group, and on Linux for its marked processes in
-// our session. Daemons, which have left both, run on.
-// If the command was killed or asked to end, or [Config.SingleChild] is set, Done waits for all processes.
+// our session. Daemons, which have left both, run on. If the command was killed or asked to end, or
+// [Config.SingleChild] is set, Done waits for all processes.
 func (c *Child) Done() <-chan struct{} { return c.over }
 
 // LeftOthers reports whether the command has ended by itself, and processes that it started run on.
