@@ -19,7 +19,14 @@ func execute(a *cli.App, args []string) int {
 	root := command(a)
 	root.SetArgs(args)
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return flagError(c, args, err) })
+	var helpRefused error // cobra's help cannot fail
+	root.SetHelpFunc(func(c *cobra.Command, _ []string) {
+		if helpRefused = run.CheckHelp(c); helpRefused == nil {
+			_ = c.Usage()
+		}
+	})
 	err := root.Execute()
+	err = cmp.Or(err, helpRefused)
 	if text := cli.ErrorLine(err); text != "" {
 		if hint := a.PatternHint(); hint != "" && cli.StatusOf(err) == cli.ExitNo {
 			text += "; " + hint
@@ -58,7 +65,6 @@ func command(a *cli.App) *cobra.Command {
 	}
 	root.PersistentPreRun = func(c *cobra.Command, _ []string) { a.Command = c }
 	root.SetUsageFunc(func(c *cobra.Command) error { return cli.WriteHelp(c.OutOrStdout(), c) })
-	root.SetHelpFunc(func(c *cobra.Command, _ []string) { _ = c.Usage() })
 	root.SetIn(a.In)
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)

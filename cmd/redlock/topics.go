@@ -73,6 +73,8 @@ The config file is --config, $REDLOCK_CONFIG, ~/.config/redlock/config.yaml or
 %ProgramData%\redlock\config.yaml. A flag comes before the environment, and that before the file.
 Files may have 4 MiB, in UTF-8 or in UTF-16 with a byte order mark, with any line endings. Values
 are used literally: variables like ${APP} are not expanded, and are refused in the prefix.
+redlock reads only the variables that its help names. Another one that is named like a flag gets a
+warning, or status 64 if ignoring it is unsafe, as with REDLOCK_PREFIX or REDLOCK_RESTART_GUARD.
 
 The password comes from REDLOCK_PASSWORD, from the file that REDLOCK_PASSWORD_FILE names, from
 REDLOCK_NODES or from the config file. --nodes takes none: every user of a machine can read command
@@ -137,13 +139,19 @@ number of commands at a time, but none beside a command without --shared. --min-
 each holder separately, and not to readers. Readers can starve a writer of several keys, so nest
 one run for each key, with --pass-nodes and always in the same order.
 
+All words before the first -- are keys. If any but the first looks like a program, a path to one,
+"exec" or "run", redlock suspects a missing -- and exits with 64. Machines have different programs,
+so add --several-keys to every line that is meant to lock several keys.
+
 docs/jobs.md has the details, and examples for cron, systemd and Kubernetes.`
 
 const signalsTopic = `The command inherits stdin, stdout, stderr and the terminal. It finds REDLOCK_KEY (the first key),
 REDLOCK_TOKEN and, with --fence, REDLOCK_FENCE in its environment. It does not find REDLOCK_NODES
 and the passwords, unless you give --pass-nodes. If one run is inside another, REDLOCK_OUTER_TOKENS
 has the tokens of the outer locks, but the outer REDLOCK_FENCE and REDLOCK_PERMIT are not passed
-on. The inner run inherits no flags, so repeat those for the nodes.
+on. The inner run inherits no flags, so repeat those for the nodes. If the outer run has TLS
+settings, it sets REDLOCK_OUTER_TLS, and the inner one sends no password to a bare host:port without
+TLS. Write redis:// if you want that.
 
 redlock renews the lock while the command runs, and releases it afterwards. If the nodes do not
 renew it, the command gets SIGTERM (on Windows Ctrl-Break) --grace before the lock ends, and is

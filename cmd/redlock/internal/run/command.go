@@ -56,6 +56,7 @@ type run struct {
 
 	singleChild bool
 	close       bool
+	severalKeys bool
 
 	exitHeld, exitNoQuorum, exitLost int
 }
@@ -91,6 +92,7 @@ func (r *run) cobraCommand() *cobra.Command {
 		"(default ttl/4)")
 	flags.BoolVar(&r.singleChild, "single-child", false, "pass signals only to the command, not to the processes it starts")
 	flags.BoolVarP(&r.close, "close", "o", false, "release the lock when the command ends, and let its background processes run on")
+	flags.BoolVar(&r.severalKeys, "several-keys", false, "take all words before -- for keys, even those that look like a command")
 	flags.BoolVar(&r.fence, "fence", false, "set REDLOCK_FENCE to a number that grows with each lock on the key")
 	flags.StringVar(&r.owner, "owner", "", "`name` of the holder, shown to others (default host:pid)")
 	flags.BoolVar(&r.passNodes, "pass-nodes", false,
@@ -119,7 +121,7 @@ func (r *run) arguments(c *cobra.Command, args []string) error {
 	if err := cmp.Or(r.shared.Check(r.keys, r.holders, r.fence), r.settings(c.Flags().Changed)); err != nil {
 		return cli.UsageError(c, err.Error())
 	}
-	return cmp.Or(cli.CheckKeys(c, r.keys), r.holders.Check(c, r.keys))
+	return cmp.Or(cli.CheckKeys(c, r.keys), r.holders.Check(c, r.keys), r.checkDashes(c))
 }
 
 func (r *run) settings(given func(flag string) bool) error {
