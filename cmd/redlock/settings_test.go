@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -122,6 +123,26 @@ func TestAnUnreadPrefixIsRefusedUnlessAFlagOrTheFileSettlesIt(t *testing.T) {
 	assert.Zero(t, i.run(t, "acquire", "a", "--ttl", "1m", "--config", fileWith(t, "prefix: 'app:'")).status)
 }
 
+func TestAnUnreadGuardIsRefusedOnlyIfItIsStricterThanTheOneInUse(t *testing.T) {
+	_, i := embedded(t, 1)
+	for _, c := range []struct {
+		variable, file string
+		status         int
+	}{
+		{"strict", "", cli.ExitUsage},
+		{"Strict", "auto", cli.ExitUsage},
+		{"auto", "brief", cli.ExitUsage},
+		{"strict", "strict", 0},
+		{"auto", "", 0},
+		{"off", "", 0},
+	} {
+		i.env["REDLOCK_RESTART_GUARD"] = c.variable
+		got := i.run(t, "run", "--config", fileWith(t, "node-timeout: 5s\nrestart-guard: "+c.file), "job", "--", "true")
+		assert.Equal(t, c.status, got.status, "%v: %s", c, got.err)
+		assert.Contains(t, got.err, "give --restart-guard")
+	}
+}
+
 func TestTheURLOfAServiceWorksAsItIs(t *testing.T) {
 	servers, i := embedded(t, 1)
 	servers[0].RequireAuth("a,b")
@@ -180,6 +201,17 @@ func TestAMarkIsTakenWhereverNodesAreGiven(t *testing.T) {
 			invocation{}.run(t, "check", "--config", fileWith(t, "nodes: "+list)),
 		} {
 			assert.Contains(t, got.out+got.err, want)
+		}
+	}
+}
+
+func TestAKeyIsTakenForANodeIfItsPortIsNearby(t *testing.T) {
+	servers, i := embedded(t, 1)
+	addr := servers[0].Server().Addr()
+	for _, node := range []string{addr.String(), "redis://" + addr.String() + "/0"} {
+		for distance, status := range map[int]int{-10: 0, -9: cli.ExitUsage, 1: cli.ExitUsage, 9: cli.ExitUsage, 10: 0} {
+			got := i.run(t, "run", "--nodes", node, fmt.Sprint("second:", addr.Port+distance), "job", "--", "true")
+			assert.Equal(t, status, got.status, "%s, %d: %s", node, distance, got.err)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -95,17 +96,34 @@ func hasLooseComma(text string) bool { return strings.Trim(text, ",") != text }
 
 var (
 	nodeURL     = regexp.MustCompile(`^(redis|valkey|unix)[a-z+]*:/`)
-	hostAndPort = regexp.MustCompile(`:[0-9]+([/?;\s]|$)`)
+	hostAndPort = regexp.MustCompile(`:([0-9]+)([/?;\s]|$)`)
 )
 
-// beginsWithNode reports whether a list's first entry is a node's URL or an IP address, or has the host or the port of this
-// node. Keys such as order:42 have the form host:port too.
+// beginsWithNode reports whether a list's first entry is a node's URL or an IP address, or has the host of this node or a
+// port near its port. Keys such as order:42 have the form host:port too.
 func beginsWithNode(list, node string) bool {
 	first, _, _ := strings.Cut(list, ",")
-	host, port, err := net.SplitHostPort(strings.TrimSuffix(first, "?gate=last"))
+	host, _, err := net.SplitHostPort(strings.TrimSuffix(first, "?gate=last"))
 	if err != nil {
 		return nodeURL.MatchString(first) || net.ParseIP(first) != nil
 	}
 	return nodeURL.MatchString(first) || net.ParseIP(host) != nil ||
-		hostAndPort.MatchString(first) && (strings.HasPrefix(node, host+":") || strings.HasSuffix(node, ":"+port))
+		hostAndPort.MatchString(first) && (strings.HasPrefix(node, host+":") || havePortsNearby(first, node))
+}
+
+// havePortsNearby reports whether two addresses have ports like those of servers that are numbered 6379, 6380 and so on.
+func havePortsNearby(a, b string) bool {
+	const most = 9
+	portA, portB := portOf(a), portOf(b)
+	return portA != 0 && portB != 0 && max(portA, portB)-min(portA, portB) <= most
+}
+
+// portOf returns the first port in an address or URL, or 0.
+func portOf(address string) int {
+	found := hostAndPort.FindStringSubmatch(address)
+	if found == nil {
+		return 0
+	}
+	port, _ := strconv.Atoi(found[1]) // too large a number yields the largest int, which is near no port
+	return port
 }

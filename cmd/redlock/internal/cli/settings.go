@@ -117,6 +117,9 @@ func isUnsafeToIgnore(flag, value string, s Settings) bool {
 	case "max-ttl": // a restarted node would vote while a longer lock is still held
 		longest, err := time.ParseDuration(value)
 		return err != nil || longest > s.MaxTTL
+	case "restart-guard": // a restarted node would vote sooner
+		modes := []string{"off", "brief", "auto", "strict"}
+		return slices.Index(modes, strings.ToLower(value)) > slices.Index(modes, strings.ToLower(cmp.Or(s.Guard, "auto")))
 	case "min-hold": // the next machine would run the job again
 		return !isOff(value)
 	case "tls", "cacert", "cert", "sni", "insecure": // the password would be sent unencrypted
