@@ -13,11 +13,12 @@ x-node: &node
   restart: unless-stopped
   environment:
     REDISCLI_AUTH: ${REDLOCK_PASSWORD:?set REDLOCK_PASSWORD}
-  # noeviction: any other policy may drop a lock that is held. No persistence: the restart guard allows for that.
+  # noeviction: any other policy may drop a lock that is held.
+  # appendonly: a restarted node remembers which scheduled jobs have run.
   command:
     - sh
     - -c
-    - exec redis-server --requirepass "$$REDISCLI_AUTH" --maxmemory 64mb --maxmemory-policy noeviction --save "" --appendonly no
+    - exec redis-server --requirepass "$$REDISCLI_AUTH" --maxmemory 64mb --maxmemory-policy noeviction --save "" --appendonly yes
   healthcheck:
     test: [CMD-SHELL, "redis-cli SET redlock-health ok PX 5000 | grep -q OK"]
     interval: 5s
@@ -29,9 +30,17 @@ services:
   node1:
     <<: *node
     ports: ["127.0.0.1:6379:6379"]
+    volumes: ["node1:/data"]
   node2:
     <<: *node
     ports: ["127.0.0.1:6380:6379"]
+    volumes: ["node2:/data"]
   node3:
     <<: *node
     ports: ["127.0.0.1:6381:6379"]
+    volumes: ["node3:/data"]
+
+volumes:
+  node1:
+  node2:
+  node3:

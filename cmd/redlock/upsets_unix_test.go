@@ -92,7 +92,7 @@ func TestRealProbeOfTheNodesPassesWithAnyPasswordButNotWithoutAServer(t *testing
 }
 
 func TestTheNodesOfTheManifestTrimTheirSecretAndRefuseAnEmptyOne(t *testing.T) {
-	start := regexp.MustCompile(`(?s)- \|\n(.*--appendonly no)`).FindStringSubmatch(readPage(t, "docs/kubernetes/nodes.yaml"))[1]
+	start := regexp.MustCompile(`(?s)- \|\n(.*--appendonly yes)`).FindStringSubmatch(readPage(t, "docs/kubernetes/nodes.yaml"))[1]
 	const password = ` two  * $HOME \t" `
 	for _, secret := range []string{password, password + "\n", "\ufeff\r\n" + password + "\r\n \r\n", "\n"} {
 		c := exec.CommandContext(t.Context(), "sh", "-c", strings.Replace(start, "redis-server", "printf '<%s>'", 1))

@@ -20,8 +20,8 @@ spec:
           containers:
             - name: report
               image: example.com/report # with redlock and report
-              # Without --max-hold, a job that hangs would block all later ones. Nodes that are all
-              # replaced at once forget a finished run. To keep a second start from repeating it even then,
+              # Without --max-hold, a job that hangs would block all later ones. Nodes that lose
+              # their volumes forget a finished run. To keep a second start from repeating it even then,
               # add --restart-guard=strict, and see the delay in nodes.yaml.
               command: [redlock, run, --exit-held, "0", --min-hold, 5m, --max-hold, 1h, report, --,
                         report, --all]
