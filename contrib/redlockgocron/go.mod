@@ -7,7 +7,7 @@ require (
 	github.com/go-co-op/gocron/v2 v2.23.2
 	github.com/google/uuid v1.6.0
 	github.com/redis/go-redis/v9 v9.23.0
-	github.com/redlock-go/redlock v0.0.0-20270105114258-594ec0fa6722
+	github.com/redlock-go/redlock v0.0.0-20270105192223-4b392fc25f67
 	github.com/stretchr/testify v1.12.1
 )
 

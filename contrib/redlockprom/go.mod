@@ -7,7 +7,7 @@ require (
 	github.com/prometheus/client_golang v1.25.0
 	github.com/prometheus/client_model v0.6.3
 	github.com/redis/go-redis/v9 v9.23.0
-	github.com/redlock-go/redlock v0.0.0-20270105114258-594ec0fa6722
+	github.com/redlock-go/redlock v0.0.0-20270105192223-4b392fc25f67
 	github.com/stretchr/testify v1.12.1
 )
 

@@ -6,7 +6,7 @@ require (
 	github.com/alicebob/miniredis/v2 v2.41.0
 	github.com/go-redsync/redsync/v4 v4.18.1
 	github.com/redis/go-redis/v9 v9.23.0
-	github.com/redlock-go/redlock v0.0.0-20270105114258-594ec0fa6722
+	github.com/redlock-go/redlock v0.0.0-20270105192223-4b392fc25f67
 	github.com/stretchr/testify v1.12.1
 )
 

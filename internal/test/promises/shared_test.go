@@ -37,8 +37,7 @@ type phase struct {
 }
 
 func phases(servers []*redistest.Server, gate int) []phase {
-	// The release counts votes 2 s after a common restart, and this version after a TTL. The holder's first renewal is due
-	// after 0.4 of faultTTL, so only the restore protects it from the release's writers.
+	// A long hold outlasts the 2 s in which a holder must restore its key after a common restart.
 	const brief, long = 500 * time.Millisecond, 3 * time.Second
 	minority := []*redistest.Server{servers[gate], servers[(gate+1)%len(servers)]}
 	restart := func(s *redistest.Server) error { return errors.Join(s.Kill(), s.RestartEmpty()) }
