@@ -150,8 +150,8 @@ REDLOCK_TOKEN and, with --fence, REDLOCK_FENCE in its environment. It does not f
 and the passwords, unless you give --pass-nodes. If one run is inside another, REDLOCK_OUTER_TOKENS
 has the tokens of the outer locks, but the outer REDLOCK_FENCE and REDLOCK_PERMIT are not passed
 on. The inner run inherits no flags, so repeat those for the nodes. If the outer run has TLS
-settings, it sets REDLOCK_OUTER_TLS, and the inner one sends no password to a bare host:port without
-TLS. Write redis:// if you want that.
+settings, it sets REDLOCK_OUTER_TLS, and the inner one refuses to send a password unencrypted to a
+bare host:port. Write redis:// if you want that.
 
 redlock renews the lock while the command runs, and releases it afterwards. If the nodes do not
 renew it, the command gets SIGTERM (on Windows Ctrl-Break) --grace before the lock ends, and is
