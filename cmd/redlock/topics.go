@@ -195,8 +195,9 @@ If the command dies of a signal other than INT, QUIT and PIPE, or exits with 129
 counts as killed. Its processes then get TERM and --grace, even its daemons, and redlock says so.
 
 When the command ends by itself, the lock is kept until its process group is empty, unless you give
---close. Daemons that have left the group are neither awaited nor stopped. TERM, INT, QUIT and ABRT
-end that wait: the group gets TERM and --grace, and the status is 128+n unless the command failed.
+--close. On Linux, it is also kept for processes with a group of their own, as under timeout.
+Daemons that call setsid are neither awaited nor stopped. TERM, INT, QUIT and ABRT end that wait:
+the processes get TERM and --grace, and the status is 128+n unless the command failed.
 
 On Windows, redlock waits for daemons too, and the command survives a killed keeper.
 Processes started through WMI escape, and reportedly so do children of the MSIX build of pwsh.`
