@@ -15,6 +15,14 @@ import (
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 )
 
+// idleJob returns -- and a command that succeeds with any further arguments.
+func idleJob() []string {
+	if runtime.GOOS == "windows" {
+		return []string{"--", "cmd", "/c", "rem"}
+	}
+	return []string{"--", "true"}
+}
+
 // amongPrograms enters a folder with the program bin/remote, which is on the PATH, and two files that are not executable.
 func amongPrograms(t *testing.T) {
 	dir, program := t.TempDir(), "remote"
@@ -64,18 +72,18 @@ func TestOrdinaryKeysAndDeclaredOnesAreLocked(t *testing.T) {
 		"remote", "remote orders", "job bin", "job plain", "job tenants/7", "bin/plain bin/other", "/var/lock/a /var/run/b",
 		"--several-keys job remote exec ./missing",
 	} {
-		got := i.run(t, strings.Fields("run "+keys+" -- true remote exec -- -h")...)
+		got := i.run(t, slices.Concat(strings.Fields("run "+keys), idleJob(), strings.Fields("remote exec -- -h"))...)
 		assert.Zero(t, got.status, "%s: %s", keys, got.err)
 	}
 }
 
 func TestTooManyKeysAreRefusedWithoutLookingThemUp(t *testing.T) {
 	_, i := embedded(t, 1)
-	keys := []string{"job", "true"}
+	keys := []string{"job", "exec"}
 	for n := range 1000 {
 		keys = append(keys, fmt.Sprint("order:", n))
 	}
-	got := i.run(t, slices.Concat([]string{"run"}, keys, []string{"--", "true"})...)
+	got := i.run(t, slices.Concat([]string{"run"}, keys, idleJob())...)
 	assert.Equal(t, cli.ExitUsage, got.status)
 	assert.Contains(t, got.err, "1,000")
 }

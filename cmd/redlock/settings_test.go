@@ -137,7 +137,8 @@ func TestAnUnreadGuardIsRefusedOnlyIfItIsStricterThanTheOneInUse(t *testing.T) {
 		{"off", "", 0},
 	} {
 		i.env["REDLOCK_RESTART_GUARD"] = c.variable
-		got := i.run(t, "run", "--config", fileWith(t, "node-timeout: 5s\nrestart-guard: "+c.file), "job", "--", "true")
+		line := []string{"run", "--config", fileWith(t, "node-timeout: 5s\nrestart-guard: "+c.file), "job"}
+		got := i.run(t, append(line, idleJob()...)...)
 		assert.Equal(t, c.status, got.status, "%v: %s", c, got.err)
 		assert.Contains(t, got.err, "give --restart-guard")
 	}
@@ -210,7 +211,8 @@ func TestAKeyIsTakenForANodeIfItsPortIsNearby(t *testing.T) {
 	addr := servers[0].Server().Addr()
 	for _, node := range []string{addr.String(), "redis://" + addr.String() + "/0"} {
 		for distance, status := range map[int]int{-10: 0, -9: cli.ExitUsage, 1: cli.ExitUsage, 9: cli.ExitUsage, 10: 0} {
-			got := i.run(t, "run", "--nodes", node, fmt.Sprint("second:", addr.Port+distance), "job", "--", "true")
+			line := []string{"run", "--nodes", node, fmt.Sprint("second:", addr.Port+distance), "job"}
+			got := i.run(t, append(line, idleJob()...)...)
 			assert.Equal(t, status, got.status, "%s, %d: %s", node, distance, got.err)
 		}
 	}
