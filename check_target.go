@@ -77,9 +77,6 @@ func (t checkTarget) Owe(key, token string, ttl time.Duration) {
 	t.node.Owe(debt)
 }
 
-// checkedTTL is the TTL for which Check judges whether a server may evict locks, unless WithMaxTTL is longer.
-const checkedTTL = 20 * time.Second
-
 func (t checkTarget) Suspicions() check.Suspicions {
 	now, id := t.set.Now(), t.node.Identity()
 	s := check.Suspicions{Restarted: -1, RanAhead: -1, Silent: id.Silent && id.Runs > 0, SentinelWait: t.node.SentinelWait}
@@ -87,7 +84,7 @@ func (t checkTarget) Suspicions() check.Suspicions {
 	if why := t.node.Unguarded(); why != nil {
 		s.Unguarded = why.Error()
 	}
-	if why := t.set.Guard.BarredInPart(t.node.Index, checkedTTL); why != nil {
+	if why := t.set.Guard.BarredInPart(t.node.Index); why != nil {
 		s.Barred, s.Denied = why.Error(), t.set.Guard.Denial(t.node.Index) != nil
 	}
 	if id.Runs > 1 {

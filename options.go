@@ -189,7 +189,8 @@ const (
 
 	// GuardBrief withholds a node's vote for only 2 s after a restart or failover, and calls wait for that. So a holder that is
 	// paused or cut off meanwhile, or has closed its Locker, can get a rival. It is for a single server, Sentinel set or Cluster,
-	// if failed calls for a TTL would be worse.
+	// if failed calls for a TTL would be worse. It also lets a full cache vote whose policy ends in -lru or -lrm, although that
+	// cache can evict a held lock. So it suits locks that only save work.
 	GuardBrief
 )
 
@@ -204,9 +205,9 @@ const (
 // In a Cluster, the guard withholds only the votes on slots that may have lost keys. After a failover, the window counts
 // from when the Locker meets the new server. The manual has the [details and the limits].
 //
-// The guard recognises a node by the run_id in INFO. If a node has never told one and refuses that for good, its votes
-// count all the same; NodeStats.Unguarded, the log and Check report that. Any other node has no vote until it tells it,
-// and that includes a node whose user lacks the right to INFO. Nor does a server vote while it is [about to evict] locks.
+// The guard recognises a node by the run_id in INFO. If a node knows INFO but has never told a run_id, its votes count
+// all the same; NodeStats.Unguarded, the log and Check report that. Any other node has no vote until it tells it. That
+// includes a node whose INFO is renamed, or denied to its user. Nor does a server vote while it is [about to evict] locks.
 //
 // [details and the limits]: https://github.com/redlock-go/redlock/blob/main/docs/safety.md#restarts
 // [about to evict]: https://github.com/redlock-go/redlock/blob/main/docs/safety.md#eviction

@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/transport"
+	"github.com/redlock-go/redlock/internal/transport/eviction"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -85,6 +86,9 @@ func factsOf(text string, config map[string]string) facts {
 	f.Persistence = persistence(info("aof_enabled"), config["appendonly"], config["appendfsync"])
 	f.Eviction = cmp.Or(info("maxmemory_policy"), config["maxmemory-policy"], unknown)
 	f.MaxMemory = number(cmp.Or(info("maxmemory"), config["maxmemory"]))
+	if limit := eviction.Limit(text); limit > 0 {
+		f.MaxMemory = limit
+	}
 	f.usedMemory = number(info("used_memory")) - max(0, number(info("mem_not_counted_for_evict")))
 	f.Connections = count(info("connected_clients"))
 	f.MaxConnections = count(cmp.Or(info("maxclients"), config["maxclients"]))
@@ -259,7 +263,7 @@ func denialIn(err error) denial {
 		return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) })
 	}
 	switch {
-	case has("unknown command", "unknown redis command", "unknown subcommand"):
+	case has("unknown command", "unknown redis command", "unknown subcommand", "unsupported command"):
 		return commandDenied
 	case !has("noperm", "no permission", "user executing the script can't"):
 		return allowed

@@ -128,8 +128,8 @@ func (s *survey) clusterMode(f *facts) remark {
 	if !f.isClusterMember() {
 		return remark{}
 	}
-	return critical("is in cluster mode: it refuses the keys of other nodes' slots, "+
-		"and may fail over without anyone noticing; use independent nodes, or write %s", wire.ClusterURL(f.Node))
+	return critical("is in cluster mode: it may fail over without anyone noticing, and unless it is a proxy, "+
+		"it refuses the keys of other nodes' slots; use independent nodes, or write %s", wire.ClusterURL(f.Node))
 }
 
 // answered reports whether a node answered with one of these errors.

@@ -33,7 +33,7 @@ type NodeReport struct {
 
 	Persistence string // "appendfsync always", "appendfsync everysec", "appendfsync no" or "no append-only file"
 	Eviction    string // maxmemory-policy
-	MaxMemory   int64  // in bytes; 0: no limit is set
+	MaxMemory   int64  // in bytes, less what a managed service reserves; 0: no limit is set
 
 	Connections    int // clients connected now, with this one
 	MaxConnections int // maxclients

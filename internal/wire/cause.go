@@ -15,7 +15,7 @@ var causes = []struct {
 	{"auth", []string{"noauth", "wrongpass", "password", "credentials provider", "'auth'", "`auth`"}},
 	{"permission", []string{"noperm", "acl failure", "user executing the script"}},
 	{"replica", []string{"readonly ", "masterdown "}},
-	{"full", []string{"out of memory", "nearly full", "max number of clients"}},
+	{"full", []string{"out of memory", "nearly full", "is evicting", "max number of clients"}},
 	{"loading", []string{"still loading"}},
 	{"tls", []string{"tls: ", "x509: ", ": the node speaks tls"}},
 	{"timeout", []string{"no answer", "not connected within", "timed out", "i/o timeout"}},

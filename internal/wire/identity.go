@@ -9,12 +9,14 @@ var (
 	InfoReplication = []any{"info", "replication"}
 )
 
-// InfoDefault asks for the sections that package eviction reads, among others.
-var InfoDefault = []any{"info", "default"}
+// InfoDefault asks for the default sections, which include the three above and those that package eviction reads. It names no
+// section, because Envoy answers INFO default with nothing.
+var InfoDefault = []any{"info"}
 
 // Identity is what a server has said about itself.
 type Identity struct {
-	Server, Persistence, Replication Value
+	Server, Persistence Value
+	Replication         Value // may have other sections too
 }
 
 // Section returns the reply for a section of INFO.

@@ -24,6 +24,9 @@ var (
 	// aclCause matches the refusals of an ACL, also where a Cluster that poses as one server quotes them.
 	aclCause = regexp.MustCompile(`(?i)\bNOPERM\b|ACL failure in script|the user executing the script can't`)
 
+	// argumentCause matches the errors of a server that knows a command, but not its arguments.
+	argumentCause = regexp.MustCompile(`(?i)section|subcommand|wrong number of arguments|syntax error`)
+
 	// lastingCause matches the wording with which servers, scripts and proxies refuse a command for what it is.
 	lastingCause = regexp.MustCompile(`(?i)` + strings.Join([]string{
 		`^NOPERM\b`, `ACL failure in script`, `the user executing the script can't`,
@@ -55,6 +58,16 @@ func DeniesKey(err error) bool {
 
 // DeniesCommand reports whether err says that the user may not run a command, whatever its key.
 func DeniesCommand(err error) bool { return replyMatches(err, aclCause) && !IsAboutKey(err) }
+
+// LacksInfo reports whether err, the answer to a question who a node is, says in any wording that INFO is renamed or turned off.
+// That is not so if the server only lacks a section, as miniredis does, or if a Cluster refuses another step of its discovery.
+func LacksInfo(err error) bool {
+	if !IsLasting(err) || IsAboutKey(err) || replyMatches(err, argumentCause) {
+		return false
+	}
+	step, isOfCluster := strings.CutPrefix(err.Error(), ClusterRefuses)
+	return !isOfCluster || strings.HasPrefix(step, "INFO:")
+}
 
 // RightToIdentify returns the ACL rule that ends the denial of a question who a node is.
 func RightToIdentify(denial error) string {

@@ -152,11 +152,13 @@ func (w *Waiter) lossOf(f *lease.Failure, moved bool, now clock.Instant) waiting
 }
 
 // mayMissRelease reports whether the holder may still trust a full gate that this waiter has left. A full server goes on
-// renewing keys and granting readers and permits, so the holder need not have met a refusal.
+// renewing keys and granting readers and permits, so the holder need not have met a refusal. And the holder may learn only
+// seconds later than this waiter that the server is about to evict.
 func (w *Waiter) mayMissRelease() bool {
 	nodes := w.advisers.Nodes
-	first := nodes.GateAmong(w.caller.List.Key, func(n *nodeset.Node) bool { return !n.IsDown() })
-	return first != w.gate && wire.Cause(nodes.Node(first).Health()) == "full"
+	key := w.caller.List.Key
+	first := nodes.Node(nodes.GateAmong(key, func(n *nodeset.Node) bool { return !n.IsDown() }))
+	return first.Index != w.gate && (first.IsAboutToEvict(key) || wire.Cause(first.Health()) == "full")
 }
 
 // isDeaf reports whether wake-ups from the gate are known not to arrive.

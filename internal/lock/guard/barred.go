@@ -2,7 +2,6 @@ package guard
 
 import (
 	"cmp"
-	"time"
 
 	"github.com/redlock-go/redlock/internal/transport/eviction"
 )
@@ -12,18 +11,19 @@ func (g *Guard) Barred(node int, r Request) error {
 	if g.Off {
 		return nil
 	}
-	if why := g.Denial(node); why != nil {
+	// A node that has told its run_id before is still asked, because the INFO that goes with the acquire may be answered again.
+	if why := g.Denial(node); why != nil && g.Identity(node).Runs == 0 {
 		return why
 	}
-	return g.memory[node].Danger(g.Prefix, r.Key, max(r.TTL, r.MinHold, g.MaxTTL))
+	return g.memory[node].Danger(g.Prefix, r.Key)
 }
 
 // BarredInPart is Barred for the keys of any one primary of a Cluster.
-func (g *Guard) BarredInPart(node int, ttl time.Duration) error {
-	return cmp.Or(g.Denial(node), g.memory[node].AnyDanger(max(ttl, g.MaxTTL)))
+func (g *Guard) BarredInPart(node int) error {
+	return cmp.Or(g.Denial(node), g.memory[node].AnyDanger())
 }
 
-// SetDenial records that the node's user lacks a right without which its restarts would go unnoticed. A nil why ends that.
+// SetDenial records that the node refuses a command without which its restarts would go unnoticed. A nil why ends that.
 func (g *Guard) SetDenial(node int, why error) { g.denials[node].Store(&why) }
 
 // Denial returns the latest reason that SetDenial has got.

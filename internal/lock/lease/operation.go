@@ -124,7 +124,7 @@ func (x *operation) read(i int, cmd *command, from *node.Answer) answer {
 	return cmd.answerTo(from, len(x.lease.keys))
 }
 
-// checkGrant turns a grant for an acquire into a failure if node i may have restarted too recently.
+// checkGrant turns a grant for an acquire into a failure if node i may have restarted too recently, or is about to evict.
 func (x *operation) checkGrant(i int, a *answer, identified bool) {
 	if a.vote != round.Granted || x.cmd.class != node.Acquire {
 		return
@@ -135,6 +135,8 @@ func (x *operation) checkGrant(i int, a *answer, identified bool) {
 	case x.round.IsStale(i): // the node has disconnected or restarted since the call was sent, so check its age again
 		a.err = x.withheld(i)
 	case x.lease.nodes.Node(i).IsCluster(): // this reply may have revealed a new primary for the key, so check again
+		a.err = x.withheld(i)
+	case x.lease.nodes.Guard.Memory(i).MayEvict(): // the server may have told how full it is just before this reply
 		a.err = x.withheld(i)
 	}
 	if a.err != nil {

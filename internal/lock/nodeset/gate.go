@@ -13,14 +13,16 @@ import (
 // the gate, they lose wake-ups, but locks stay safe. For example, a node at maxclients or with a new password keeps its
 // connections but refuses or delays new ones. A Locker that is connected then keeps that gate, while a Locker that starts later
 // picks the next.
+//
+// A node that is about to evict is not a gate. It may be too full to list a waiter, and it gets no acquire that would show that.
 func (s *Set) Gate(key string, now clock.Instant) int {
-	return s.GateAmong(key, func(n *Node) bool { return n.Answers(now) })
+	return s.GateAmong(key, func(n *Node) bool { return n.Answers(now) && !n.IsAboutToEvict(key) })
 }
 
 // ConnectedGate is like Gate, but skips a node while the first attempt to connect to it is under way, because until that
 // attempt ends, a hung node looks like a working one.
 func (s *Set) ConnectedGate(key string, now clock.Instant) int {
-	return s.GateAmong(key, func(n *Node) bool { return n.Answers(now) && n.Introduced() })
+	return s.GateAmong(key, func(n *Node) bool { return n.Answers(now) && !n.IsAboutToEvict(key) && n.Introduced() })
 }
 
 // TieGate returns the gate through which callers settle a tie: the voter with the largest run_id. The key's usual gate

@@ -43,6 +43,11 @@ func (n *Node) Err() error {
 	return cmp.Or(s.Fault, s.Refusing, n.guard.SameServer(n.Index))
 }
 
+// IsAboutToEvict reports whether the node has no vote on a key, as stored, because it may soon evict that key.
+func (n *Node) IsAboutToEvict(key string) bool {
+	return n.guard.Memory(n.Index).Danger("", wire.KeyOf(key)) != nil
+}
+
 // Identity returns what is known of the node's present run.
 func (n *Node) Identity() *guard.Identity { return n.guard.Identity(n.Index) }
 
@@ -87,6 +92,7 @@ func newNode(s *Set, i int, e transport.Endpoint) *Node {
 		Scripts: s.cfg.Scripts.All(), Release: s.cfg.Scripts.Release, Renew: s.cfg.Scripts.Renew,
 		Prefix: s.cfg.Prefix, Closed: ErrClosed, Trusted: s.Guard.Off, Dates: s.Guard.Slots(i), Memory: s.Guard.Memory(i),
 	}
+	options.Memory.AllowsLRU = s.Guard.Brief
 	n.hooks = s.cfg.HooksOf(n)
 	n.hooks.Met = func(info string, err error, sent clock.Instant) (bool, error) {
 		told, unfit := s.identify(n, info, err, sent)
@@ -103,12 +109,11 @@ func newNode(s *Set, i int, e transport.Endpoint) *Node {
 // identify processes the node's reply to INFO; sent is when the INFO was sent. This is where a restart is noticed.
 // identify returns false if the node is able to identify itself, but this reply does not settle who it is. The node's
 // grants then do not count until a later reply does, and unfit says why, if the server is to blame. A node that has never
-// reported a run_id, and never will, votes without the restart guard, unless only a right is missing.
+// reported a run_id, and never will, votes without the restart guard, unless it refuses INFO altogether.
 func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (told bool, unfit error) {
 	known := n.Identity().Runs > 0
-	if !known && !s.Guard.Off && wire.DeniesCommand(err) {
-		unfit = fmt.Errorf("it has no vote, because its restarts would go unnoticed: add %s to the rights of its user: %w",
-			wire.RightToIdentify(err), err)
+	if !s.Guard.Off {
+		unfit = denialIn(err)
 	}
 	if s.Guard.SetDenial(n.Index, unfit); unfit != nil {
 		return false, unfit
@@ -144,6 +149,18 @@ func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (to
 		return false, guard.ErrSilent
 	}
 	return true, nil
+}
+
+// denialIn returns why a node has no vote if err says that it refuses to be asked who it is, and otherwise nil.
+func denialIn(err error) error {
+	const fact = "it has no vote, because its restarts would go unnoticed: "
+	switch {
+	case wire.DeniesCommand(err):
+		return fmt.Errorf(fact+"add %s to the rights of its user: %w", wire.RightToIdentify(err), err)
+	case wire.LacksInfo(err):
+		return fmt.Errorf(fact+"enable INFO on the server or proxy, or use GuardOff for locks that only save work: %w", err)
+	}
+	return nil
 }
 
 // noteHidden records why the guard cannot notice the restarts of a node. The first time, it also calls Hooks.Unguarded,

@@ -59,7 +59,7 @@ func mayEvict(f *world.Node, policy string, used int32) *memory {
 	m.used.Store(used)
 	runID := f.RunID()
 	f.Answer(func(c *server.Peer, command string) bool {
-		if command != "INFO" && command != "INFO default" {
+		if command != "INFO" {
 			return false
 		}
 		m.asked.Add(1)
@@ -132,14 +132,5 @@ func TestAFullShardRefusesOnlyItsOwnKeysUntilItHasRoom(t *testing.T) {
 		full.used.Store(100)
 		time.Sleep(11 * time.Second)
 		w.Hold(l, wire.KeyIn(wire.Slots-1), time.Minute)
-	})
-}
-
-func TestAServerThatDoesNotEvictIsAskedForItsMemoryOnce(t *testing.T) {
-	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		m := mayEvict(w.Nodes[0], "noeviction", 990)
-		w.Hold(w.Open(), "orders", time.Hour)
-		time.Sleep(time.Minute)
-		require.EqualValues(t, 1, m.asked.Load())
 	})
 }

@@ -158,7 +158,7 @@ func TestUnderGuardBriefALockThatIsRestoredLateIsLost(t *testing.T) {
 func demote(f *world.Node, writable bool) {
 	f.Answer(func(c *server.Peer, command string) bool {
 		switch {
-		case command == "INFO replication":
+		case command == "INFO replication", command == "INFO":
 			c.WriteBulk("role:slave\r\n")
 		case strings.HasPrefix(command, "SET ") && !writable:
 			c.WriteError("READONLY You can't write against a read only replica.")

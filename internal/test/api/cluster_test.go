@@ -137,7 +137,7 @@ func TestAGrantDoesNotCountOnTheWordOfAReplica(t *testing.T) {
 }
 
 func TestAClusterVotesUnguardedOnlyIfAllItsPrimariesRefuseForGood(t *testing.T) {
-	const lasting, passing = "ERR unknown command 'INFO'", "BUSY"
+	const lasting, passing = "ERR section (server) is not supported", "BUSY"
 	for _, replies := range [][2]string{{passing, passing}, {lasting, passing}, {passing, lasting}, {lasting, lasting}} {
 		world.Run(t, 2, func(t *testing.T, w *world.World) {
 			for i, f := range w.Nodes {
@@ -184,7 +184,7 @@ func TestKeysOfAPrimaryAreGrantedSoonAfterItCanBeReachedAgain(t *testing.T) {
 func TestClusterIsGuardedOnceItsPrimariesAllowInfo(t *testing.T) {
 	world.Run(t, 2, func(t *testing.T, w *world.World) {
 		w.Each(func(f *world.Node) {
-			refuse(f, "INFO", "ERR unknown command 'INFO'")
+			refuse(f, "INFO", "ERR section (server) is not supported")
 		})
 		l := openSharded(w)
 		w.Hold(l, "orders", time.Minute)

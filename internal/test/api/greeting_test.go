@@ -61,9 +61,9 @@ func TestAnUnfinishedLoginGrantsNoLockAndTellsWhy(t *testing.T) {
 	}
 }
 
-func TestANodeThatRefusesINFOForGoodVotesAndIsReportedUntilItTells(t *testing.T) {
+func TestANodeThatLacksTheSectionsOfINFOVotesAndIsReportedUntilItTells(t *testing.T) {
 	for _, reply := range []string{
-		"ERR unknown command 'INFO'", "ERR section (server) is not supported",
+		"ERR wrong number of arguments for 'info' command", "ERR section (server) is not supported",
 	} {
 		world.Run(t, 1, func(t *testing.T, w *world.World) {
 			var log logbook
@@ -148,9 +148,9 @@ func TestAnOldServerWithoutHELLOAndCLIENTSETINFOWorks(t *testing.T) {
 	}
 }
 
-func TestANodeWithoutINFOIsUnknownNotWithheld(t *testing.T) {
+func TestANodeWithoutTheSectionsOfINFOIsUnknownNotWithheld(t *testing.T) {
 	for _, reply := range []string{
-		"ERR unknown command 'INFO'",
+		"ERR section (server) is not supported",
 		"ERR syntax error",
 	} {
 		for name, open := range openAndNew {

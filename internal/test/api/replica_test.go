@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alicebob/miniredis/v2/server"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -48,7 +49,15 @@ func TestAReplicaThatStopsTellingItsRoleGrantsNothingUntilAPrimaryIsMet(t *testi
 		r.to.Store(replica)
 		primary.Cut()
 		time.Sleep(100 * time.Millisecond)
-		w.Each(func(n *world.Node) { refuse(n, "INFO replication", "NOPERM no right to INFO") })
+		w.Each(func(n *world.Node) {
+			n.Answer(func(c *server.Peer, command string) bool {
+				asksForRole := command == "INFO replication" || command == "INFO"
+				if asksForRole {
+					c.WriteError("NOPERM no right to INFO")
+				}
+				return asksForRole
+			})
+		})
 		time.Sleep(time.Second)
 		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
 		require.ErrorContains(t, err, "this node is a replica")

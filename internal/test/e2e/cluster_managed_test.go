@@ -122,7 +122,7 @@ func TestClusterThatHidesItsPrimariesIsReportedAndAskedAgain(t *testing.T) {
 		"wrapper": forbidsInfoInScripts,
 		"ClusterClient": func(command []string) (v redistest.Verdict) {
 			if command[0] == "info" {
-				v.Error = "ERR unknown command 'info'"
+				v.Error = "ERR unsupported section"
 			}
 			return v
 		},

@@ -20,7 +20,7 @@ type Costs struct{ Idle, Holding, OneASecond Cost }
 //   - A brief lock takes a SET and a script. The script's write also asks for the run, unless that was done in the last
 //     500 ms. Nothing wakes the process after the lock.
 var server = Costs{
-	Idle:       Cost{0, 12, 350, 12, 12},
+	Idle:       Cost{0, 12, 240, 12, 12},
 	Holding:    Cost{0, 133, 4_400, 12, 254},
 	OneASecond: Cost{0, 186, 16_900, 12, 72},
 }
@@ -34,14 +34,14 @@ var table = map[string]Costs{
 
 	// The nodes share their wake-ups, and only a release at the key's gate names the waiting list.
 	"three servers": {
-		Idle:       Cost{0, 36, 1_050, 36, 12},
+		Idle:       Cost{0, 36, 720, 36, 12},
 		Holding:    Cost{0, 399, 13_200, 36, 254},
 		OneASecond: Cost{0, 558, 44_600, 36, 72},
 	},
 
 	// The client's connections may end unseen, so an idle Locker asks for the run every 5 s. Only the client looks the name up.
 	"a wrapped client": {
-		Idle:       Cost{0, 18, 500, 0, 12},
+		Idle:       Cost{0, 18, 390, 0, 12},
 		Holding:    Cost{0, 140, 4_600, 0, 254},
 		OneASecond: Cost{0, 192, 17_100, 0, 66},
 	},
@@ -55,7 +55,7 @@ var table = map[string]Costs{
 
 	// Each write to the primary also asks the three Sentinels, but at most every 400 ms.
 	"a Sentinel URL": {
-		Idle:       Cost{0, 36, 1_650, 12, 18},
+		Idle:       Cost{0, 36, 1_540, 12, 18},
 		Holding:    Cost{0, 499, 25_900, 12, 254},
 		OneASecond: Cost{0, 372, 27_800, 12, 78},
 	},
@@ -64,7 +64,7 @@ var table = map[string]Costs{
 	// minute too, and adds a connection to its pool if that meets another command. It also leaves the deadlines of its
 	// connections set, which wakes the process twice after a pipeline.
 	"a Cluster's URL": {
-		Idle:       Cost{1, 55, 2_060, 1, 38},
+		Idle:       Cost{1, 55, 1_520, 1, 38},
 		Holding:    Cost{1, 386, 17_400, 1, 500},
 		OneASecond: Cost{1, 319, 23_300, 1, 200},
 	},

@@ -35,6 +35,9 @@ func (n *node) info(sections []string) any {
 	if n.modern {
 		text += fmt.Sprintf("server_time_usec:%d\r\n", now.UnixMicro())
 	}
+	if len(sections) == 0 || sections[0] == "replication" {
+		text += "role:master\r\n"
+	}
 	switch n.report {
 	case noRunID:
 		return text

@@ -1,8 +1,8 @@
 // Package eviction tells from a server's INFO whether it is about to evict lock keys.
 //
 // A policy alone proves no danger: managed services evict by default, and most never fill up. A server is in danger while it
-// may evict, and is nearly full or has evicted since it was last asked. But a cache is always full, and under LRU it evicts all
-// older keys before a lock. So LRU is exempt while it has many such keys, and needs long to use them up.
+// may evict and is nearly full, or while it is evicting. That includes an LRU cache: if its other keys are read more often than a
+// lock is renewed, the lock is the oldest key, and INFO does not show it.
 package eviction
 
 import (
@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,81 +20,103 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Period is how often a server that may evict must be asked again.
-const Period = 10 * time.Second
-
 const (
-	fullPercent = 90
-	manyKeys    = 1000 // LRU picks the oldest of five samples, which among fewer keys is too often a lock
-	manyLives   = 10   // how many lives of a lock the evictable keys must last, because of those samples too
+	// Period is how often every server must be asked again, because its operator may turn eviction on.
+	Period = 10 * time.Second
 
-	shortestSpan = Period / 2 // over less time, as between two connections, a pause in the evictions would pass for their end
+	// Freshness is how old the news of a server that may evict can be at an acquire.
+	Freshness = time.Second
+
+	fullPercent = 90
+	calmTime    = Period / 2 // a shorter pause in the evictions does not pass for their end
 )
 
 // Server is one server behind a node.
 type Server struct {
-	Info  string           // its default sections of INFO
+	Info  string           // its reply to INFO without a section
 	Addr  string           // of a Cluster's primary; otherwise ""
 	Slots []slotdate.Range // nil if it has all keys
 }
 
-// Book has the latest news of a node's servers. Its zero value knows of no danger. It is safe for one writer and many readers.
+// Book has the latest news of a node's servers. Its zero value knows of no danger. It is safe for concurrent use.
 type Book struct {
-	servers atomic.Pointer[[]reading] // nil if none may evict
+	AllowsLRU bool // a server that evicts its oldest keys first is never in danger; set before the first use
+
+	mu       sync.Mutex // guards latest, and changes of evicting
+	latest   []reading
+	evicting atomic.Pointer[[]reading] // latest, or nil if no server may evict
 }
 
 // reading is what INFO has told of one server.
 type reading struct {
-	addr   string
-	slots  []slotdate.Range
-	run    string
-	policy string
-	isFull bool
-	keys   int64 // that the policy may evict
+	addr  string
+	slots []slotdate.Range
+	run   string
+	at    clock.Instant
 
-	evicted    int64 // keys so far, at countedAt
-	countedAt  clock.Instant
-	isEvicting bool
-	rate       float64 // evicted keys a second: lately, or at first since the server's start
+	mayEvict  bool
+	danger    error
+	evicted   int64         // keys so far
+	evictedAt clock.Instant // when that number was last found to have changed; zero if never
 }
 
 // Saw replaces what is known of the servers.
 func (b *Book) Saw(now clock.Instant, servers ...Server) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	readings := make([]reading, len(servers))
 	for i, s := range servers {
-		readings[i] = read(s, now)
-		if former := b.find(readings[i].run); former != nil {
-			readings[i].follow(former)
-		}
+		readings[i] = b.read(s, now)
 	}
-	if slices.ContainsFunc(readings, reading.mayEvict) {
-		b.servers.Store(&readings)
+	b.store(readings)
+}
+
+// Update takes news of one of the servers that the Book has seen. It ignores the INFO of any other server.
+func (b *Book) Update(now clock.Instant, info string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if i := b.indexOf(wire.RunOf(info)); i >= 0 {
+		readings := slices.Clone(b.latest)
+		readings[i] = b.read(Server{Info: info, Addr: readings[i].addr, Slots: readings[i].slots}, now)
+		b.store(readings)
+	}
+}
+
+func (b *Book) store(readings []reading) {
+	b.latest = readings
+	if slices.ContainsFunc(readings, func(r reading) bool { return r.mayEvict }) {
+		b.evicting.Store(&readings)
 	} else {
-		b.servers.Store(nil)
+		b.evicting.Store(nil)
 	}
 }
 
-func (b *Book) find(run string) *reading {
-	if servers := b.servers.Load(); servers != nil {
-		if i := slices.IndexFunc(*servers, func(r reading) bool { return r.run == run }); i >= 0 {
-			return &(*servers)[i]
-		}
-	}
-	return nil
+func (b *Book) indexOf(run string) int {
+	return slices.IndexFunc(b.latest, func(r reading) bool { return r.run == run })
 }
 
-// MayEvict reports whether a server has a policy that evicts, so that the Book needs news in each Period.
-func (b *Book) MayEvict() bool { return b.servers.Load() != nil }
+// MayEvict reports whether a server may evict, so that an acquire needs fresh news.
+func (b *Book) MayEvict() bool { return b.evicting.Load() != nil }
 
-// Danger returns why a key that must live so long may be evicted, or nil. For the key "", all servers must be in danger.
-func (b *Book) Danger(prefix, key string, life time.Duration) (why error) {
-	servers := b.servers.Load()
+// IsStale reports whether the news of a server is older than Period, or than Freshness if that server may evict.
+func (b *Book) IsStale(now clock.Instant) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.ContainsFunc(b.latest, func(r reading) bool {
+		age := now.Since(r.at)
+		return age >= Period || r.mayEvict && age >= Freshness
+	})
+}
+
+// Danger returns why a key may be evicted, or nil. For the key "", all servers must be in danger.
+func (b *Book) Danger(prefix, key string) (why error) {
+	servers := b.evicting.Load()
 	if servers == nil {
 		return nil
 	}
 	for _, r := range *servers {
 		if key == "" || r.slots == nil || r.serves(wire.Slot(prefix+key)) {
-			if why = r.danger(life); why == nil {
+			if why = r.danger; why == nil {
 				break
 			}
 		}
@@ -102,72 +125,78 @@ func (b *Book) Danger(prefix, key string, life time.Duration) (why error) {
 }
 
 // AnyDanger is Danger for a key on the first server that has one.
-func (b *Book) AnyDanger(life time.Duration) (why error) {
-	if servers := b.servers.Load(); servers != nil {
+func (b *Book) AnyDanger() (why error) {
+	if servers := b.evicting.Load(); servers != nil {
 		for _, r := range *servers {
-			why = cmp.Or(why, r.danger(life))
+			why = cmp.Or(why, r.danger)
 		}
 	}
 	return why
-}
-
-func read(s Server, now clock.Instant) reading {
-	number := func(name string) int64 {
-		n, _ := strconv.ParseInt(wire.InfoField(s.Info, name), 10, 64) // what a server does not tell shows no danger
-		return n
-	}
-	r := reading{addr: s.Addr, slots: s.Slots, run: strings.Clone(wire.RunOf(s.Info)), evicted: number("evicted_keys"), countedAt: now}
-	r.policy = strings.Clone(wire.InfoField(s.Info, "maxmemory_policy"))
-	used, limit := number("used_memory")-number("mem_not_counted_for_evict"), number("maxmemory")
-	r.isFull = limit > 0 && float64(used) >= float64(limit)*fullPercent/100
-	r.rate = float64(r.evicted) / float64(max(1, number("uptime_in_seconds")))
-	for line := range strings.Lines(s.Info) {
-		var db, all, expiring int64
-		if !strings.HasPrefix(line, "db") {
-			continue
-		}
-		_, _ = fmt.Sscanf(line, "db%d:keys=%d,expires=%d", &db, &all, &expiring)
-		if strings.HasPrefix(r.policy, "volatile-") {
-			all = expiring
-		}
-		r.keys += all
-	}
-	return r
-}
-
-// follow takes the recent rate of evictions from a former reading of the same run.
-func (r *reading) follow(former *reading) {
-	evicted, span := r.evicted-former.evicted, r.countedAt.Since(former.countedAt)
-	if evicted < 0 { // after CONFIG RESETSTAT
-		evicted = r.evicted
-	}
-	r.isEvicting, r.rate = evicted > 0, float64(evicted)/max(span, shortestSpan).Seconds()
-	if span < shortestSpan {
-		r.isEvicting, r.rate = r.isEvicting || former.isEvicting, max(r.rate, former.rate)
-		r.evicted, r.countedAt = former.evicted, former.countedAt
-	}
-}
-
-func (r reading) mayEvict() bool {
-	return strings.HasPrefix(r.policy, "volatile-") || strings.HasPrefix(r.policy, "allkeys-")
 }
 
 func (r reading) serves(slot int) bool {
 	return slices.ContainsFunc(r.slots, func(s slotdate.Range) bool { return s.First <= slot && slot <= s.Last })
 }
 
-func (r reading) danger(life time.Duration) error {
-	isCache := strings.HasSuffix(r.policy, "-lru") && r.keys >= manyKeys
-	if !r.mayEvict() || !r.isFull && !r.isEvicting || isCache && float64(r.keys) >= r.rate*manyLives*life.Seconds() {
-		return nil
+// read judges a server by its INFO, and by the former reading of the same run. The caller holds b.mu.
+func (b *Book) read(s Server, now clock.Instant) reading {
+	r := reading{addr: s.Addr, slots: s.Slots, run: strings.Clone(wire.RunOf(s.Info)), at: now, evicted: number(s.Info, "evicted_keys")}
+	if i := b.indexOf(r.run); i >= 0 {
+		r.evictedAt = b.latest[i].evictedAt
+		if r.evicted > 0 && r.evicted != b.latest[i].evicted { // it is lower after CONFIG RESETSTAT
+			r.evictedAt = now
+		}
 	}
-	who, what := "it", "held locks: "
-	if r.addr != "" {
-		who = "its primary " + r.addr
+	policy := wire.InfoField(s.Info, "maxmemory_policy")
+	if policy == "noeviction" || b.AllowsLRU && isLRU(policy) {
+		return r
 	}
-	if isCache {
-		what = fmt.Sprintf("a lock within %v: shorten the TTL or hold, ", life)
+	// A service may hide its policy, or enforce a limit that it does not tell. Its evictions still show what it does.
+	hasEvicted := r.evictedAt != clock.Instant{}
+	r.mayEvict = hasEvicted || evicts(policy) && wire.InfoField(s.Info, "maxmemory") != "0"
+	used, limit := number(s.Info, "used_memory")-number(s.Info, "mem_not_counted_for_evict"), Limit(s.Info)
+	switch {
+	case r.mayEvict && limit > 0 && float64(used) >= float64(limit)*fullPercent/100:
+		r.danger = refusal(s.Addr, "nearly full", policy)
+	case hasEvicted && now.Since(r.evictedAt) < calmTime:
+		r.danger = refusal(s.Addr, "evicting", policy)
 	}
-	return fmt.Errorf("%s has no vote while it is nearly full, because maxmemory-policy %.20q can evict %s"+
-		"raise maxmemory, or give locks a server with noeviction", who, r.policy, what)
+	return r
+}
+
+// evicts reports whether a policy is known to evict. Dragonfly has only one such policy, which it calls "eviction".
+func evicts(policy string) bool {
+	return strings.HasPrefix(policy, "volatile-") || strings.HasPrefix(policy, "allkeys-") || policy == "eviction"
+}
+
+// isLRU reports whether a policy evicts the keys first that were least recently used or modified.
+func isLRU(policy string) bool {
+	return strings.HasSuffix(policy, "-lru") || strings.HasSuffix(policy, "-lrm")
+}
+
+// Limit returns how many bytes a server may use by its INFO. The result is not positive if INFO tells no limit. Azure counts two
+// reservations into maxmemory that keys cannot use.
+func Limit(info string) int64 {
+	return number(info, "maxmemory") - number(info, "maxmemory_reservation") - number(info, "maxfragmentationmemory_reservation")
+}
+
+// number returns a field of INFO, or 0, because what a server does not tell shows no danger.
+func number(info, name string) int64 {
+	n, _ := strconv.ParseInt(wire.InfoField(info, name), 10, 64)
+	return max(0, n)
+}
+
+func refusal(addr, state, policy string) error {
+	who, cause, choice := "it", "it", ""
+	if addr != "" {
+		who = "its primary " + addr
+	}
+	if policy != "" {
+		cause = fmt.Sprintf("maxmemory-policy %.20q", policy)
+	}
+	if isLRU(policy) {
+		choice = ", or use GuardBrief for locks that only save work"
+	}
+	return fmt.Errorf("%s has no vote while it is %s, because %s can evict held locks: "+
+		"raise maxmemory, or give locks a server with noeviction%s", who, state, cause, choice)
 }

@@ -40,6 +40,8 @@ type Call struct {
 // dependsOnRun reports whether the reply counts only if it is known which run of the server has given it.
 func (c *Call) dependsOnRun() bool { return c.Class != Question && !c.Deletes }
 
+func (c *Call) isAcquire() bool { return c.Class == Acquire }
+
 // Drop withdraws a call: it is not written after any call that is submitted later. Drop never blocks.
 func (c *Call) Drop() { c.dropped.Store(true) }
 

@@ -78,8 +78,21 @@ func (c *conn) needsInfo(calls []*Call, rewrites bool, now pulse.Moment) bool {
 	if len(calls) > 0 && c.wasStalledSince(c.asked.Clock) {
 		return true
 	}
+	if c.needsMemory(now) && (len(calls) == maxChunk || slices.ContainsFunc(calls, (*Call).isAcquire)) {
+		return true
+	}
 	doubted := rewrites || len(calls) > 0 && !c.known.Load()
 	return doubted && c.asking.Load() == 0 || c.untilInfo(now) <= 0
+}
+
+// needsMemory reports whether the server may evict, and its last answer is too old to judge a grant by. On a socket, a question
+// that is still open serves as well, because its answer comes before that of any later call.
+func (c *conn) needsMemory(now pulse.Moment) bool {
+	n := c.node
+	if !n.Memory.MayEvict() || !c.readsMemory() {
+		return false
+	}
+	return n.Memory.IsStale(now.Clock) && (c.bridge != nil || now.Clock.Since(c.askedRole) >= eviction.Freshness)
 }
 
 // askInfo adds the question who the server is to the batch.
@@ -97,19 +110,15 @@ func (c *conn) askInfo(now pulse.Moment) {
 	if !known {
 		add(wire.InfoPersistence, &id.Persistence)
 	}
-	if !known || now.Clock.Since(c.askedRole) >= idlePeriod {
-		if c.node.Memory.MayEvict() && !c.node.IsCluster() {
-			c.out.addOwn(wire.InfoDefault, func(a Answer) {
-				if a.Err == nil && a.Reply.Err() == nil {
-					c.noteMemory(a.Reply.Text)
-				}
-			})
-		}
+	if !known || now.Clock.Since(c.askedRole) >= idlePeriod || c.needsMemory(now) {
 		c.askedRole = now.Clock
-		add(wire.InfoReplication, &id.Replication)
+		add(c.roleQuestion(), &id.Replication)
 	}
 	c.out.addOwn(last, func(a Answer) {
 		if *reply = a.Reply; a.Err == nil {
+			if id.Replication.Kind == wire.Text {
+				c.noteMemory(id.Replication.Text)
+			}
 			c.meetAgain(*id, asked)
 		}
 		c.asking.Add(-1)
@@ -119,9 +128,20 @@ func (c *conn) askInfo(now pulse.Moment) {
 	})
 }
 
-// noteMemory takes the default sections of INFO. The primaries of a Cluster are asked by its discovery instead.
+// readsMemory reports whether the connection keeps Options.Memory up to date. Package cluster does that for its primaries.
+func (c *conn) readsMemory() bool { return !c.node.Trusted && !c.node.IsCluster() }
+
+// roleQuestion returns the question for the server's role. If memory matters, the same command asks for that too.
+func (c *conn) roleQuestion() []any {
+	if c.readsMemory() && !c.greeting.NeedsSection {
+		return wire.InfoDefault
+	}
+	return wire.InfoReplication
+}
+
+// noteMemory takes the default sections of INFO.
 func (c *conn) noteMemory(info string) {
-	if n := c.node; !n.IsCluster() {
+	if n := c.node; c.readsMemory() {
 		n.Memory.Saw(n.Clock(), eviction.Server{Info: info})
 	}
 }

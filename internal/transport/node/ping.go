@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -40,19 +41,61 @@ func (n *Node) keyedPing(try int) *question {
 }
 
 // pingClusterMember pings a server in cluster mode that is used without following redirections. Locks work there only if it serves
-// all their slots. If the Cluster has a single range of slots, or the prefix has a {tag}, any key shows whether it does.
+// all their slots, as a proxy in front of the Cluster does. A single primary redirects at least one of two keys with different
+// owners. If all slots have one owner, or the prefix has a {tag}, any key shows whether the server serves them.
 func (n *Node) pingClusterMember(try int, heed func(err error)) {
 	n.ping(newQuestion([]any{"cluster", "slots"}, nil), func(slots wire.Value, err error) {
-		switch {
-		case err != nil:
+		if err != nil {
 			heed(err)
-		case len(slots.List) > 1 && !wire.HasTag(n.Prefix):
-			heed(fmt.Errorf("is one server of a Cluster, and refuses the keys of the others: write %s, or give a ClusterClient to New",
-				wire.ClusterURL("")))
-		default:
+		} else if keys := keysOfTwoOwners(slots, n.Prefix); keys != nil {
+			n.pingKeys(keys, heed)
+		} else {
 			n.ping(n.keyedPing(try), func(_ wire.Value, err error) { heed(err) })
 		}
 	})
+}
+
+// pingKeys asks for each key in turn, and calls heed with the first error, or with nil.
+func (n *Node) pingKeys(keys []string, heed func(err error)) {
+	n.ping(newQuestion([]any{"pttl", keys[0]}, nil), func(reply wire.Value, err error) {
+		switch {
+		case strings.HasPrefix(reply.Text, "MOVED "):
+			heed(fmt.Errorf("is one server of a Cluster, and refuses the keys of the others: write %s, or give a ClusterClient to New",
+				wire.ClusterURL("")))
+		case err != nil || len(keys) == 1:
+			heed(err)
+		default:
+			n.pingKeys(keys[1:], heed)
+		}
+	})
+}
+
+// keysOfTwoOwners returns two keys with the prefix that have different primaries by a reply to CLUSTER SLOTS, or nil if it finds none.
+func keysOfTwoOwners(slots wire.Value, prefix string) []string {
+	if len(slots.List) < 2 || wire.HasTag(prefix) {
+		return nil
+	}
+	var firstKey, firstOwner string
+	for i := range wire.Slots {
+		key := prefix + wire.GreetingKey + strconv.Itoa(i)
+		switch owner := ownerOf(slots, int64(wire.Slot(key))); {
+		case firstOwner == "":
+			firstKey, firstOwner = key, owner
+		case owner != "" && owner != firstOwner:
+			return []string{firstKey, key}
+		}
+	}
+	return nil
+}
+
+// ownerOf names the primary of a slot by a reply to CLUSTER SLOTS, or returns "".
+func ownerOf(slots wire.Value, slot int64) string {
+	for _, r := range slots.List { // the first slot, the last slot, the primary, and its replicas
+		if len(r.List) >= 3 && r.List[0].Int <= slot && slot <= r.List[1].Int {
+			return fmt.Sprint(r.List[2].Any())
+		}
+	}
+	return ""
 }
 
 // ping submits q, and calls heed once. A command that is renamed or denied counts as answered, and so does one that a hook has

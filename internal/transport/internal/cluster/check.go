@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // check asks each primary that is up in a Link's topology whether it is still the same run, and still a primary.
@@ -53,9 +54,13 @@ func (l *Link) checkForVotes() *check {
 // runCheck uses the Link's ctx, because any number of pipelines may await c.
 func (l *Link) runCheck(c *check) {
 	defer close(c.done)
-	up := l.topology.up()
+	cfg, up := &l.cluster.cfg, l.topology.up()
+	ask := l.cluster.runAndRoleOf
+	if !cfg.Trusted && cfg.Memory.IsStale(c.began.Add(cfg.CheckPeriod)) { // by the last vote that c covers
+		ask = l.cluster.noteMemoryOf
+	}
 	c.err = allAgree(l.cluster.sender, len(up), func(i int) (bool, error) {
-		info, err := l.cluster.runAndRoleOf(l.life, up[i].route)
+		info, err := ask(l.life, up[i].route)
 		return err == nil && up[i].isStill(info.Text), err
 	})
 	s := &l.checks
@@ -67,8 +72,17 @@ func (l *Link) runCheck(c *check) {
 	s.pending = nil
 	s.covered = c.began // if a hook has failed c, the Link goes on, and its next vote must wait for a new check
 	if c.err == nil {
-		s.covered = c.began.Add(l.cluster.cfg.CheckPeriod)
+		s.covered = c.began.Add(cfg.CheckPeriod)
 	}
+}
+
+// noteMemoryOf is like [Cluster.runAndRoleOf], but also notes how full the primary is.
+func (c *Cluster) noteMemoryOf(ctx context.Context, key string) (wire.Value, error) {
+	info, err := c.infoOf(ctx, key, withMemory)
+	if err == nil {
+		c.cfg.Memory.Update(c.cfg.Clock(), info.Text)
+	}
+	return info, err
 }
 
 func (c *check) await(ctx context.Context) error {

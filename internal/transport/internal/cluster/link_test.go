@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"net"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -258,8 +257,8 @@ func TestOnlyABusyLinkChecksEarly(t *testing.T) {
 				require.NoError(t, vote(ctx, link, 0))
 			}
 			c.sender.Wait()
-			want := slices.Repeat([]string{"INFO server replication"}, 10*checksPerPeriod)
-			require.Equal(t, want, slices.DeleteFunc(shards[1].Commands(""), func(s string) bool { return !strings.HasPrefix(s, "INFO") }))
+			require.Len(t, shards[1].Commands("INFO"), 10*checksPerPeriod)
+			require.Len(t, shards[1].Commands("INFO server replication"), 10*checksPerPeriod-1, "one check also asks for the memory")
 		})
 	}
 }

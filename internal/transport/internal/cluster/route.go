@@ -23,9 +23,6 @@ type clusterClient interface {
 	Options() *redis.ClusterOptions
 }
 
-// infoDefault asks for the default sections of INFO, which include all sections that a [wire.Identity] needs.
-var infoDefault = []any{"info"}
-
 // infoQuestion asks a server about itself, either with commands or with a script. Only the first command must succeed.
 type infoQuestion struct {
 	commands [][]any
@@ -43,9 +40,12 @@ var (
 	// replica could report its run without its role, and pass for a primary.
 	runAndRoleApart = infoQuestion{[][]any{wire.InfoReplication, wire.InfoServer}, runAndRole.script}
 
+	// withMemory asks for the default sections, from which package eviction learns how full the server is.
+	withMemory = infoQuestion{[][]any{wire.InfoDefault}, `return redis.call('INFO')`}
+
 	// withCounts asks for the default sections, and for commandstats, from which package slotdate learns that keys have moved.
 	withCounts = infoQuestion{
-		[][]any{infoDefault, {"info", "commandstats"}},
+		[][]any{wire.InfoDefault, {"info", "commandstats"}},
 		`local info, counts = redis.call('INFO'), redis.pcall('INFO', 'commandstats')
 return info .. (type(counts) == 'string' and counts or '')`,
 	}

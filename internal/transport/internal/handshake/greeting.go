@@ -31,6 +31,8 @@ type Greeting struct {
 	Asked     pulse.Moment // when the server was asked for its Identity
 	RoundTrip time.Duration
 	Scripting wire.Scripting
+
+	NeedsSection bool // the server tells its role, but not in answer to INFO without a section
 }
 
 // SendFunc sends commands as one pipeline. If a reply is missing, it returns the earlier replies and the reason.
@@ -59,8 +61,8 @@ func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 	}
 	result.RoundTrip = g.Pulse.Moment().Latency(result.Asked)
 	result.Identity = wire.Identity{Server: replies[0], Persistence: replies[1], Replication: replies[2]}
-	if !g.Trusted && replies[3].Err() == nil {
-		result.Info = replies[3].Text
+	if !g.Trusted {
+		result.takeDefaultInfo(replies[3])
 	}
 	// Without the restart guard, the run_id is not needed, so a failed INFO fails the greeting only if it is known to be temporary.
 	if doubt := result.Identity.Doubt(); doubt != nil && (!g.Trusted || wire.IsPassing(doubt)) {
@@ -75,6 +77,18 @@ func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 	}
 	result.Scripting, err = wire.ScriptingOf(load, replies[len(commands)].Err(), g.TryEval(send, trial))
 	return err
+}
+
+// takeDefaultInfo records the reply to INFO without a section. It stands in for INFO replication if it alone tells the role,
+// because a proxy may know only some sections by name.
+func (g *Greeting) takeDefaultInfo(reply wire.Value) {
+	if reply.Err() == nil {
+		g.Info = reply.Text
+	}
+	g.NeedsSection = g.Info == "" && !wire.IsPassing(reply.Err()) && g.Identity.Role() != ""
+	if g.Identity.Role() == "" && g.Identity.Doubt() == nil && wire.InfoField(g.Info, "role") != "" {
+		g.Identity.Replication = reply
+	}
 }
 
 // sentinelError says that the server is a Sentinel, and which URL to use. It fills in master_name if the Sentinel knows only one.
