@@ -185,7 +185,7 @@ type Stats struct {
 
 // NodeStats is a snapshot of one node.
 //
-// A node is up unless it is unreachable, refuses every lock, denies INFO to its user, has begun to refuse INFO or hide its
+// A node is up unless it is unreachable, refuses every lock, lacks or denies INFO, has begun to hide its
 // run_id, is loading its data, is about to evict locks, is the same server as another node, or has taken the node timeout
 // for its latest answer. With GuardOff, eviction does not count, and INFO and loading count only if a lock is refused. A
 // node is up during the first contact, and while it is too young to vote.
