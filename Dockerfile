@@ -1,7 +1,7 @@
 # The command, alone, for anyone but root:
 #
 #   docker build -t redlock . && docker run --rm -e REDLOCK_NODES -e REDLOCK_PASSWORD redlock check
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

@@ -43,7 +43,7 @@ type Locker struct {
 //	redis+cluster://[user:password@]host:7000[?addr=host2:7000]
 //
 // Open takes the URLs of redis.ParseURL. It uses the parameters ?db=, ?client_name=, with TLS
-// ?skip_verify=, and from go-redis 9.24 on those for empty passwords and ?tls_verify_node_host=. It
+// ?skip_verify= and ?tls_verify_node_host=, and those for empty passwords. It
 // ignores those for pools, timeouts, retries, replicas and the protocol, and refuses any other.
 // Every form also takes ?gate=last, which keeps waiting lists off a [distant node].
 //

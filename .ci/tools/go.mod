@@ -1,7 +1,7 @@
 // The tools of CI, so that their dependencies stay out of the library's. See scripts/analysis.
 module github.com/redlock-go/redlock/.ci/tools
 
-go 1.26.0
+go 1.27.0
 
 tool (
 	github.com/redlock-go/redlock/.ci/tools/vet-source

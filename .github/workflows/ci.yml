@@ -16,7 +16,7 @@ jobs:
       - uses: actions/checkout@v5
         with: {fetch-depth: 0} # some steps compare with earlier commits
       - uses: actions/setup-go@v6
-        with: {go-version: 1.26.x, check-latest: true, cache-dependency-path: "**/go.sum"}
+        with: {go-version: 1.27.x, check-latest: true, cache-dependency-path: "**/go.sum"}
       - uses: mamba-org/setup-micromamba@v3
         with: {init-shell: none}
       - run: sudo sysctl -ew kernel.apparmor_restrict_unprivileged_userns=0 # the tests in containers need namespaces

@@ -1,12 +1,12 @@
 module github.com/redlock-go/redlock/contrib/redlockgocron
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/alicebob/miniredis/v2 v2.41.0
 	github.com/go-co-op/gocron/v2 v2.23.2
 	github.com/google/uuid v1.6.0
-	github.com/redis/go-redis/v9 v9.23.0
+	github.com/redis/go-redis/v9 v9.24.1
 	github.com/redlock-go/redlock v0.0.0-20270105192223-4b392fc25f67
 	github.com/stretchr/testify v1.12.1
 )

@@ -116,8 +116,7 @@ var advice = []struct{ prefix, text string }{
 	{"OOM", "the node is out of memory: " + MakeRoom},
 	{"MISCONF", "the node cannot write to its disk: make room there, or see its log"},
 	{"BUSY ", "another client's script blocks the node"},
-	{"redis: nil", "go-redis has missed a value, for example because the Sentinels do not know the master name, " +
-		"or a Cluster has cluster-preferred-endpoint-type unknown-endpoint, which needs go-redis 9.24"},
+	{"redis: nil", "go-redis has missed a value, for example because the Sentinels do not know the master name"},
 	{"LOADING", "the node is still loading its data"},
 	{"max number of clients", "the node has no room for another connection: " + FreeConnections},
 	{"DENIED", "the node is in protected mode: set a password, and give it to all its clients"},

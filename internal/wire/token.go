@@ -54,11 +54,11 @@ func AgeOf(token string, now time.Time) time.Duration {
 // OwnerOf returns the owner in a token of this library, or "" for other values.
 func OwnerOf(token string) string {
 	token = strings.TrimSuffix(token, readerMark)
-	i := strings.LastIndexByte(token, '/')
-	if i < 0 || !IsRandomPart(token[i+1:]) {
+	owner, random, found := strings.CutLast(token, "/")
+	if !found || !IsRandomPart(random) {
 		return ""
 	}
-	return token[:i]
+	return owner
 }
 
 // IsRandomPart reports whether text has the shape of what [NewToken] puts after the owner.

@@ -217,7 +217,7 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		"FENCEFULL the next number of key 1 of 1 (sorted) would be 2^53": "redlock-fence",
 		"MISCONF Errors writing to the AOF file":                         "its disk",
 		"BUSY Redis is busy running a script.":                           "blocks the node",
-		"redis: nil":                                                     "unknown-endpoint",
+		"redis: nil":                                                     "master name",
 		"OOM command not allowed":                                        "do not flush",
 		"LOADING Redis is loading the dataset in memory":                 "still loading",
 		"max number of clients reached":                                  "leaked connections",

@@ -40,21 +40,6 @@ func firstLockOfACluster(t *testing.T, w *world.World, delay func(i int32) time.
 	return time.Since(begin)
 }
 
-func TestTheFirstLockOfAClusterDoesNotWaitForQuestionsThatHang(t *testing.T) {
-	if !strings.HasPrefix(redis.Version(), "9.23.") {
-		t.Skip("this client lets all questions wait for one reload")
-	}
-	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		took := firstLockOfACluster(t, w, func(i int32) time.Duration {
-			if i <= 4 {
-				return time.Minute
-			}
-			return 0
-		})
-		require.Less(t, took, 200*time.Millisecond)
-	})
-}
-
 func TestTheFirstLockOfAClusterOutlastsALookUpOfFourNodeTimeouts(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		answered := time.Now().Add(4 * world.DefaultNodeTimeout)

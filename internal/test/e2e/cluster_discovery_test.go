@@ -21,8 +21,8 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// stuckReload is a hook for a cluster client's servers. It holds up the client's next reloads of its map of slots
-// until the test ends, as a dead address does for a long time.
+// stuckReload is a hook for a cluster client's servers. It holds up the client's next reloads of its map of slots,
+// as a dead address does.
 type stuckReload struct {
 	next  atomic.Int32 // how many
 	fails atomic.Bool  // all reloads fail at once
@@ -41,18 +41,9 @@ func (s *stuckReload) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 			return io.EOF
 		}
 		if cmd.Name() == "cluster" && s.next.Add(-1) >= 0 {
-			s.wait()
+			time.Sleep(time.Second) // all callers share a reload, so the Locker needs it to end
 		}
 		return next(ctx, cmd)
-	}
-}
-
-// wait holds up a reload. After go-redis 9.23 all callers share it, so the Locker needs it to end.
-func (s *stuckReload) wait() {
-	if strings.HasPrefix(redis.Version(), "9.23.") {
-		<-s.done
-	} else {
-		time.Sleep(time.Second)
 	}
 }
 

@@ -116,11 +116,7 @@ func TestAClusterNamesTheCauseOfAnError(t *testing.T) {
 		needs(t, server, 7, 0, "cluster-preferred-endpoint-type")
 		require.NoError(t, admin.ConfigSet(ctx, "save", "").Err())
 		require.NoError(t, admin.ConfigSet(ctx, "cluster-preferred-endpoint-type", "unknown-endpoint").Err())
-		if strings.HasPrefix(redis.Version(), "9.23.") {
-			require.ErrorContains(t, acquire(), "unknown-endpoint")
-		} else {
-			require.NoError(t, acquire())
-		}
+		require.NoError(t, acquire())
 	})
 }
 

@@ -55,28 +55,11 @@ func (k kind) read(raw string) (Node, error) {
 	return Node{Options: o}, err
 }
 
-// readCluster is [kind.read] for a Cluster. It reads skip_verify as for one server, because ParseClusterURL knows that
-// parameter only from go-redis 9.24 on.
+// readCluster is [kind.read] for a Cluster.
 func readCluster(raw string) (Node, error) {
-	place, query, _ := strings.Cut(raw, "?")
-	var skipVerify, others []string
-	for _, p := range parametersOf(query) {
-		if p.name == "skip_verify" {
-			skipVerify = append(skipVerify, p.text)
-		} else {
-			others = append(others, p.text)
-		}
-	}
-	asServer, err := redis.ParseURL("rediss://host?" + strings.Join(skipVerify, "&"))
+	o, err := redis.ParseClusterURL(raw)
 	if err != nil {
 		return Node{}, err
-	}
-	o, err := redis.ParseClusterURL(place + "?" + strings.Join(others, "&"))
-	if err != nil {
-		return Node{}, err
-	}
-	if o.TLSConfig != nil {
-		o.TLSConfig.InsecureSkipVerify = asServer.TLSConfig.InsecureSkipVerify
 	}
 	return Node{Options: &redis.Options{Addr: o.Addrs[0], ClientName: o.ClientName, TLSConfig: o.TLSConfig}, cluster: o}, nil
 }
@@ -100,8 +83,8 @@ func (k kind) severalHosts(raw string) error {
 	scheme, rest, _ := strings.Cut(raw, "://")
 	end := strings.IndexAny(rest+"/", "/?#")
 	login, list := "", rest[:end]
-	if at := strings.LastIndex(list, "@"); at >= 0 {
-		login, list = "user:password@", list[at+1:]
+	if _, hosts, found := strings.CutLast(list, "@"); found {
+		login, list = "user:password@", hosts
 	}
 	if k == server || !strings.Contains(list, ",") || strings.Contains(rest[end:], "@") {
 		return nil

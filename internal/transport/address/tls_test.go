@@ -110,13 +110,8 @@ func TestCertificateForEitherNameIsVerifiedLikeAnyOther(t *testing.T) {
 	}), errPinned)
 }
 
-// The parameter comes with go-redis 9.24. Before that, it is refused like any unknown one.
 func TestClusterURLThatAsksToVerifyEachHostAcceptsNoOtherName(t *testing.T) {
 	const url = "rediss+cluster://service?tls_verify_node_host=true"
-	if _, err := parse(url); !cluster.knows("tls_verify_node_host") {
-		require.ErrorContains(t, err, "parameter tls_verify_node_host is unknown")
-		return
-	}
 	for certified, isAccepted := range map[string]bool{"machine": true, "service": false} {
 		pair, settings := certificateFor(t, certified)
 		_, err := shakeHands(t, url, settings, "machine:1", pair)

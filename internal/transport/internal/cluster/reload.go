@@ -17,8 +17,8 @@ import (
 
 // A cluster client reads its map of slots again only once a minute or after a redirection, and a dead primary sends no
 // redirection. That reload, which ReloadState also starts, asks one server after the other in random order, so a
-// single dead address holds it up for half a minute. The node therefore runs reloads of its own. In go-redis 9.23 they
-// run side by side. Later versions share one reload among all callers, and another caller takes over when the first one's ctx ends.
+// single dead address holds it up for half a minute. The node therefore runs reloads of its own. The client
+// shares one reload among all callers, and another caller takes over when the first one's ctx ends.
 
 const (
 	reloadPause = 200 * time.Millisecond // the time between the starts of two reloads
@@ -67,13 +67,8 @@ func (c *Cluster) startReload() {
 // reloadOnce calls a method of the client that begins by reloading the map of slots. The node's Close waits neither for
 // reloadOnce nor for the client's own reloads, because a hung replica would make Close fail.
 func (c *Cluster) reloadOnce() {
-	ctx := c.cfg.Life
-	// go-redis 9.23 gets no timeout, because a reload that times out there tries every address that the client has ever known.
-	if !strings.HasPrefix(redis.Version(), "9.23.") {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, reloadLimit)
-		defer cancel()
-	}
+	ctx, cancel := context.WithTimeout(c.cfg.Life, reloadLimit)
+	defer cancel()
 	_ = pipeline.Safely("the client", func() error {
 		switch client := c.sender.Client.(type) {
 		case primaryVisitor:
