@@ -17,12 +17,12 @@ import (
 //	try                       calls tryScheduled with the option Scheduled, and otherwise tryOnce directly
 //	  tryScheduled            retries until it has the lock or finds a run of the job (scheduled.go)
 //	    tryOnce, or await     makes attempts, and settles a tie (wait.go)
-//	      attempt             asks once more if nodes were still connecting, or too young to vote (pause.go)
+//	      attempt             asks once more if nodes were still connecting, or too young to vote
 //	        take              looks for a lost hold (earlier_run.go), and asks again if the gate was wrong
 //	          runRounds       asks again if connections broke
 //	            runRound      is the Redlock algorithm (redlock.go)
 //
-// These loops only run rounds. When and how to ask again for a contended key is decided by package contend.
+// These loops only run rounds. When and how to ask again, for a contended key or after a pause, is decided by package contend.
 
 // try acquires the keys of a request without waiting for a holder, as TryAcquireAll does.
 func (l *Locker) try(ctx context.Context, q *request) (*Lock, error) {
@@ -86,8 +86,9 @@ func (l *Locker) attempt(ctx context.Context, q *request, via contend.Route) (*L
 	if failure != nil {
 		hasNewVoter, err := l.awaitVoters(ctx, q.forGuard(), contact, failure)
 		failure = failure.WithCause(err)
+		findHolder := func() *lease.Failure { return l.findHolder(ctx, q) }
 		var isPauseOver bool
-		isPauseOver, failure = l.awaitPause(ctx, q, begin, failure)
+		isPauseOver, failure = l.advisers.AwaitPause(ctx, q.forAdvisers(), &q.call, begin, failure, findHolder)
 		if isPauseOver || hasNewVoter && failure.Cause == nil && !failure.Denied {
 			l.allowForWait(q, begin, isPauseOver)
 			k, failure = l.take(ctx, q, via)

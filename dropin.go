@@ -25,7 +25,7 @@ func init() {
 	}
 	dropin.Limit = func(d time.Duration) any { return AcquireOption(func(c *acquireConfig) { c.limit = d }) }
 	dropin.Spent = func(d time.Duration) any {
-		return AcquireOption(func(c *acquireConfig) { c.spent, c.ofAdapter = d, true })
+		return AcquireOption(func(c *acquireConfig) { c.spent, c.wantsNoCure = d, true })
 	}
 	dropin.PauseLeft = func(err error) time.Duration {
 		if e, ok := errors.AsType[*QuorumError](err); ok {
@@ -46,11 +46,12 @@ func init() {
 }
 
 // adjustForAdapter changes the settings in which a Locker of the adapter differs from others. Such a Locker also sends all
-// commands through its clients, waits out every restart (pause.go), and names no options in its messages.
+// commands through its clients, and names no options in its advice.
 func adjustForAdapter(nodes *nodeset.Config, advisers *contend.Advisers) {
 	nodes.UrgentTimeout = nodes.Timeout
 	nodes.Patient = nodes.Quorum == 1
 	advisers.MaxLinger = 200 * time.Millisecond // the node timeout is far too long to wait for a rival's rollback
+	advisers.Pauses.AfterRestarts = true        // many users of redsync go on without the lock after an error
 }
 
 func (l *Locker) timeoutOf(q *request) time.Duration {

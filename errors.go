@@ -12,6 +12,7 @@ import (
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/lock/round"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/wire"
 	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
@@ -116,16 +117,15 @@ type QuorumError struct {
 
 	owner  string        // of the lock that was in the way; "" if it is not known
 	lasts  time.Duration // how long the restart guard leaves no quorum
-	advice string        // on that pause; set if lasts is
+	advice error         // on that pause, or on the faults of the nodes; may be nil
 	class  error         // ErrHeld, ErrNoQuorum, ErrLost …
 	cause  error         // why the call ended before the votes decided: the ctx error, ErrClosed, …; may be nil
 
 	waited    bool     // the call has waited, and has now given up
-	cure      string   // what may help a call that has used up its time to wait; "" if nothing is known to
+	cure      error    // what may help a call that has used up its time to wait; nil if nothing is known to
 	isAwaited bool     // it is given to OnWait, and the call waits out the pause whatever its own limit
 	metData   bool     // the gate has found another type under the key, or a foreign value without an expiry
 	isForeign bool     // the gate has found a value that is not a token of this library
-	isTunable bool     // the Locker has one node, and WithNodeTimeout would give it more time
 	wereDown  []string // the nodes that were down before the call began, so their errors are older than the call
 }
 
@@ -168,8 +168,6 @@ func (l *Locker) describe(keys []string, f *lease.Failure) *QuorumError {
 		Granted: f.Tally.Granted, Refused: f.Tally.Refused, Failed: f.Tally.Failed,
 		Elapsed: f.Elapsed, TTL: f.TTL, class: classOf(f), cause: f.Cause,
 	}
-	isCappedByTTL := f.TTL > 0 && f.TTL/4 <= l.nodes.Timeout()
-	e.isTunable = len(f.Reasons) == 1 && !l.cfg.isAdapter && !isCappedByTTL
 	if f.RefusedAtGate() {
 		e.owner = ownerAtGate(f.Gate.Holder)
 		e.isForeign = e.owner == ""
@@ -183,6 +181,9 @@ func (l *Locker) describe(keys []string, f *lease.Failure) *QuorumError {
 		if e.class == ErrNoQuorum && l.nodes.Node(i).Stats().DownFor > f.Elapsed {
 			e.wereDown = append(e.wereDown, e.Nodes[i].Node)
 		}
+	}
+	if !errors.Is(e.class, ErrHeld) { // a refusal needs no advice, and may be frequent
+		e.advice = l.adviceOnFaults(e)
 	}
 	return e
 }
@@ -231,10 +232,10 @@ func (e *QuorumError) Error() string {
 	switch {
 	case !e.waited:
 		return e.outcome()
-	case e.cure == "":
+	case e.cure == nil:
 		return fmt.Sprintf("%s; waited %v", e.outcome(), clock.Rounded(e.Elapsed))
 	}
-	return fmt.Sprintf("%s; waited %v (%s)", e.outcome(), clock.Rounded(e.Elapsed), e.cure)
+	return fmt.Sprintf("%s; waited %v (%v)", e.outcome(), clock.Rounded(e.Elapsed), e.cure)
 }
 
 func (e *QuorumError) outcome() string {
@@ -248,28 +249,19 @@ func (e *QuorumError) outcome() string {
 	if e.Nodes == nil && !errors.Is(e.class, ErrHeld) {
 		return strings.Join(append(parts, "no node was asked"), ": ")
 	}
-	text, faults := strings.Join(parts, ": "), wire.TellFaults(e.faults())
+	text, faults := strings.Join(parts, ": "), e.faults().Error()
 	switch {
 	case faults == "":
 		return text
 	case errors.Is(e.class, ErrHeld): // the faults are not the reason
 		return text + "; " + faults
-	case e.advice != "":
-		return text + ": " + faults + " (" + e.advice + ")"
-	case e.class == ErrLost && e.Op != string(lease.OpResume): // to the holder, all these causes look alike
-		return text + ": " + faults + " (the key was deleted, evicted or released by force, or the server lost its data, " +
-			"or the lock was resumed elsewhere)"
-	case e.isTunable && mayBeBusy(e.Nodes[0].Err): // no other node can stand in for a busy one
-		return text + ": " + faults + " (if the server is only busy, raise WithNodeTimeout)"
+	case e.class == ErrLost && e.Op != string(lease.OpResume):
+		return fmt.Sprintf("%s: %s (%s)", text, faults, keyIsGone)
+	case e.advice != nil:
+		return fmt.Sprintf("%s: %s (%v)", text, faults, e.advice)
 	default:
 		return text + ": " + faults
 	}
-}
-
-// mayBeBusy reports whether a node's error is a timeout that its server may have caused. It needs wire.Cause, because the
-// timeout of a Cluster's primary or of a Sentinel arrives without its type.
-func mayBeBusy(err error) bool {
-	return wire.Cause(err) == "timeout" && !errors.Is(err, wire.ErrSlowLogin) && !wire.BlamesNameServer(err)
 }
 
 // verdict returns the class in words, or "" if the cause says it all.
@@ -290,7 +282,7 @@ func (e *QuorumError) verdict() string {
 func (e *QuorumError) held() string {
 	switch {
 	case e.metData:
-		return fmt.Sprintf("%v by a value that %s", ErrHeld, wire.MayBeData)
+		return fmt.Sprintf("%v by a value that %v", ErrHeld, phrase.MayBeData)
 	case e.isForeign:
 		return fmt.Sprintf("%v by another library's lock, or by data such as a cached record", ErrHeld)
 	case e.owner != "":
@@ -315,19 +307,19 @@ func (e *QuorumError) noQuorum() string {
 
 // faults returns the answers that the verdict does not imply. Open ones matter only if something ended the call
 // before the votes decided.
-func (e *QuorumError) faults() (faults []wire.Fault) {
+func (e *QuorumError) faults() (faults wire.Faults) {
 	undecided := e.class == ErrNoQuorum || e.class == nil
 	for _, n := range e.Nodes {
 		switch n.Err {
 		case nil, round.ErrNotAsked:
 		case round.ErrNotHeard:
 			if undecided && e.cause != nil {
-				faults = append(faults, wire.Fault{Node: n.Node, Cause: "no answer yet"})
+				faults = append(faults, wire.Fault{Node: n.Node, Err: errors.New("no answer yet")})
 			}
 		default:
 			isImplied := n.Err == lease.ErrOtherToken && errors.Is(e.class, ErrHeld)
 			if !isImplied {
-				faults = append(faults, wire.Fault{Node: n.Node, Cause: e.causeOf(n)})
+				faults = append(faults, wire.Fault{Node: n.Node, Err: e.causeOf(n)})
 			}
 		}
 	}
@@ -335,15 +327,14 @@ func (e *QuorumError) faults() (faults []wire.Fault) {
 }
 
 // causeOf tells a time limit that an earlier call has met from one that this call has waited for.
-func (e *QuorumError) causeOf(n NodeError) string {
-	text := n.Err.Error()
-	if slices.Contains(e.wereDown, n.Node) && strings.Contains(text, " within ") {
-		return "down since an earlier try: " + text
+func (e *QuorumError) causeOf(n NodeError) error {
+	if slices.Contains(e.wereDown, n.Node) && errors.Is(n.Err, wire.ErrNoAnswer) {
+		return fmt.Errorf("down since an earlier try: %w", n.Err)
 	}
-	return text
+	return n.Err
 }
 
-// Unwrap returns the class and the cause. It leaves out the nodes' errors, because a node's timeout
+// Unwrap returns the class, the cause and the advice. It leaves out the nodes' errors, because a node's timeout
 // must not look like the caller's.
 func (e *QuorumError) Unwrap() []error {
 	var errs []error
@@ -353,8 +344,8 @@ func (e *QuorumError) Unwrap() []error {
 	} else if e.class != nil {
 		errs = append(errs, e.class)
 	}
-	if e.cause != nil {
-		errs = append(errs, e.cause)
+	if e.metData {
+		errs = append(errs, phrase.MayBeData)
 	}
-	return errs
+	return slices.DeleteFunc(append(errs, e.cause, e.advice, e.cure), func(err error) bool { return err == nil })
 }

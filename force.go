@@ -12,6 +12,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -109,7 +110,7 @@ func (f *forcedRelease) choose(name string, readings []wire.Reading) {
 		case len(r.Readers) == wire.MaxListedReaders:
 			f.leftBehind = f.wrap(fmt.Errorf("%s has more readers than it lists at a time; call again", on))
 		case f.only == nil && !looksLikeOurs(r) && (r.Holds || r.Err != nil):
-			f.leftBehind = f.wrap(fmt.Errorf("on %s, the key has a value that %s", on, wire.MayBeData))
+			f.leftBehind = f.wrap(fmt.Errorf("on %s, the key has a value that %w", on, phrase.MayBeData))
 		case r.Token != "" && len(r.Readers) == 0:
 			left[r.Token] = max(left[r.Token], r.Left)
 		}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/contend"
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/lease"
@@ -31,7 +30,6 @@ type Locker struct {
 	advisers *contend.Advisers
 	observer *observer
 	retrying *atomic.Int32 // how many scheduled jobs
-	opened   clock.Instant
 }
 
 // Open makes a Locker and its own clients, tuned for locks. Each URL names one node:
@@ -117,7 +115,7 @@ func New(clients []redis.UniversalClient, opts ...Option) (*Locker, error) {
 
 // newLocker joins the layers, and starts the nodes.
 func newLocker(cfg config, endpoints []transport.Endpoint) *Locker {
-	l := &Locker{cfg: cfg, observer: newObserver(cfg.trace, cfg.logger), retrying: new(atomic.Int32), opened: cfg.now()}
+	l := &Locker{cfg: cfg, observer: newObserver(cfg.trace, cfg.logger), retrying: new(atomic.Int32)}
 	channel := wire.NewToken("redlock")
 	l.lines = waiting.New(waiting.Config{
 		Now: cfg.now, Backoff: cfg.backoffMax, Channel: channel,
@@ -128,7 +126,10 @@ func newLocker(cfg config, endpoints []transport.Endpoint) *Locker {
 		},
 		Verify: func(key string, tokens []string) { l.leases.Verify(key, tokens) },
 	})
-	l.advisers = &contend.Advisers{Lines: l.lines, Prefix: cfg.prefix, MaxLinger: cfg.nodeTimeout}
+	l.advisers = &contend.Advisers{
+		Lines: l.lines, Prefix: cfg.prefix, MaxLinger: cfg.nodeTimeout,
+		Pauses: contend.Pauses{AreAwaited: cfg.guard == GuardAuto, Opened: cfg.now(), Announce: l.announcePause},
+	}
 	nodes := nodeset.Config{
 		Quorum: majority(len(endpoints)), Timeout: cfg.nodeTimeout, UrgentTimeout: cfg.urgentTimeout(),
 		Guard: guard.Settings{

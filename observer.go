@@ -22,10 +22,9 @@ type observer struct {
 	trace Trace
 	log   *slog.Logger // noLog if the Locker has none
 
-	reporting    atomic.Int64 // goroutines of LockLost
-	announcedRun atomic.Int32 // the most runs that a node had when a pause was last announced
+	reporting atomic.Int64 // goroutines of LockLost
 
-	waiting, waitTime                               atomic.Int64
+	waitTime                                        atomic.Int64
 	acquired, held, noQuorum, renewed, failed, lost atomic.Uint64
 	released, unconfirmed, waited                   atomic.Uint64
 }
@@ -100,21 +99,6 @@ func (l *Locker) countAttempt(ctx context.Context, q *request, elapsed time.Dura
 			info.Err = l.requestError(q, failure)
 		}
 		o.trace.AttemptDone(ctx, info)
-	}
-}
-
-// beginWait counts a call in Stats.Waiting, unless it is counted already.
-func (o *observer) beginWait(q *request) {
-	if q.rank == 0 {
-		q.rank = o.waiting.Add(1)
-	}
-}
-
-// endWait undoes beginWait, if that was called.
-func (o *observer) endWait(q *request) {
-	if q.rank > 0 {
-		q.rank = 0
-		o.waiting.Add(-1)
 	}
 }
 

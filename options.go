@@ -13,6 +13,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock/chance"
 	"github.com/redlock-go/redlock/internal/lock/deadtoken"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -283,7 +284,7 @@ func (c *config) check() error {
 		return fmt.Errorf("redlock: WithDrift: constant %v is outside %v … %v",
 			c.drift.constant, least.constant, limitInWords(maxTTL))
 	case c.nodeTimeout < time.Millisecond || c.nodeTimeout > maxTTL:
-		return fmt.Errorf("redlock: WithNodeTimeout: %v is outside 1ms … %v", c.nodeTimeout, limitInWords(maxTTL))
+		return outside(phrase.NodeTimeout, c.nodeTimeout, "1ms", maxTTL)
 	case c.backoffBase < time.Millisecond:
 		return fmt.Errorf("redlock: WithBackoff: base %v is below 1ms", c.backoffBase)
 	case c.backoffMax < c.backoffBase || c.backoffMax > maxTTL:
@@ -293,23 +294,28 @@ func (c *config) check() error {
 		return fmt.Errorf("redlock: WithRestartGuard: %d is none of GuardAuto, GuardStrict, GuardBrief and GuardOff",
 			c.guard)
 	case c.maxTTLSet && (c.maxTTL < minTTL || c.maxTTL > maxTTL):
-		return fmt.Errorf("redlock: WithMaxTTL: %v is outside %v … %v", c.maxTTL, minTTL, limitInWords(maxTTL))
+		return outside(phrase.MaxTTL, c.maxTTL, minTTL.String(), maxTTL)
 	case c.fenceLifeSet && !c.fencing:
 		return fmt.Errorf("redlock: WithFenceLife: %v does nothing without WithFencing", c.fenceLife)
 	case c.fenceLife < time.Second || c.fenceLife > maxTTL:
 		return fmt.Errorf("redlock: WithFenceLife: %v is outside 1s … %v", c.fenceLife, limitInWords(maxTTL))
 	case c.wait < 0 || c.wait > maxTTL:
-		return fmt.Errorf("redlock: WithWait: %v is outside 0 (no limit) … %v", c.wait, limitInWords(maxTTL))
+		return outside(phrase.LockerWait, c.wait, "0 (no limit)", maxTTL)
 	}
-	return checkOwner("WithOwner", c.owner)
+	return checkOwner(phrase.LockerOwner, c.owner)
+}
+
+// outside refuses a setting whose value is not within least and most.
+func outside(setting *phrase.Phrase, value time.Duration, least string, most time.Duration) error {
+	return phrase.Invalid{Setting: setting, Why: fmt.Errorf("%v is outside %s … %s", phrase.Duration(value), least, limitInWords(most))}
 }
 
 // maxOwner is the longest owner, because scripts return only the first 1,024 bytes of a token.
 const maxOwner = 1_000
 
-func checkOwner(option, owner string) error {
+func checkOwner(option *phrase.Phrase, owner string) error {
 	if owner == "" || len(owner) > maxOwner || strings.ContainsFunc(owner, wire.NotInOwner) {
-		return fmt.Errorf("redlock: %s: %s must be non-empty, without spaces and control characters, "+
+		return fmt.Errorf("redlock: %v: %s must be non-empty, without spaces and control characters, "+
 			"and of %s bytes at most", option, keyname.Quote(owner), keyname.Grouped(maxOwner))
 	}
 	return nil
@@ -319,14 +325,14 @@ func checkOwner(option, owner string) error {
 // milliseconds.
 func (c *config) checkTTL(ttl time.Duration) (time.Duration, error) {
 	if ttl < minTTL || ttl > maxTTL {
-		return 0, fmt.Errorf("redlock: ttl %v is outside %v … %v", ttl, minTTL, limitInWords(maxTTL))
+		return 0, fmt.Errorf("redlock: ttl %v is outside %v … %v", phrase.Duration(ttl), minTTL, limitInWords(maxTTL))
 	}
 	if c.maxTTLSet && ttl > c.maxTTL {
-		return 0, fmt.Errorf("redlock: ttl %v is above the %v of WithMaxTTL", ttl, c.maxTTL)
+		return 0, fmt.Errorf("redlock: ttl %v is above the %v of %v", phrase.Duration(ttl), phrase.Duration(c.maxTTL), phrase.MaxTTL)
 	}
 	ttl = ttl.Truncate(time.Millisecond)
 	if c.nodeTimeoutSet && c.nodeTimeout >= ttl {
-		return 0, fmt.Errorf("redlock: ttl %v must be above the node timeout of %v", ttl, c.nodeTimeout)
+		return 0, fmt.Errorf("redlock: ttl %v must be above the node timeout of %v", phrase.Duration(ttl), phrase.Duration(c.nodeTimeout))
 	}
 	if margin := c.drift.Margin(ttl); margin >= ttl {
 		return 0, fmt.Errorf("redlock: ttl %v must be above the drift allowance of %v", ttl, margin)

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/contend"
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/jobretry"
 	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/wire"
 	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
@@ -24,6 +24,7 @@ type request struct {
 	acquireConfig
 	keys []string
 	ttl  time.Duration
+	call contend.Call
 
 	outer        contend.Holder // of a reader: another reader of the key, inside which it runs; or nil
 	metOutage    bool           // of a scheduled job: one of its attempts has found no quorum
@@ -31,11 +32,6 @@ type request struct {
 	began        *jobStart      // of a call with a hold that does not wait; otherwise nil
 	wasSplit     bool           // the latest attempt has split the votes …
 	firstSplit   *lease.Failure // … but the one before has not, so it is not counted yet; otherwise nil
-
-	// These are for a wait for young nodes (pause.go).
-	waiter *contend.Waiter // of a call of Acquire; otherwise nil
-	since  clock.Instant   // when the call began; without a waiter, it is zero until the call meets a pause
-	rank   int64           // Stats.Waiting when this call was added to it; 0 if it is not counted there
 }
 
 // isJob reports whether the call starts a scheduled job, and so retries in an outage.
@@ -110,7 +106,10 @@ func (q *request) forGuard() guard.Request {
 
 // forAdvisers returns what package contend needs to know of a request.
 func (q *request) forAdvisers() contend.Request {
-	return contend.Request{Request: q.forGuard(), Owner: q.owner, Permits: q.permits, Shared: q.shared, Outer: q.outer}
+	return contend.Request{
+		Request: q.forGuard(), Owner: q.owner, Permits: q.permits, Shared: q.shared, Outer: q.outer,
+		IsJob: q.isJob(), HoldFollowsPause: q.holdFollowsPause, Spent: q.spent,
+	}
 }
 
 // notAsked returns the failure of an acquire or a Resume that ended before any node was asked.
@@ -142,12 +141,12 @@ type acquireConfig struct {
 	onWaitSet bool
 
 	holdFollowsPause bool // see seam.HoldAfterPause
+	wantsNoCure      bool // the error after a wait gives no advice; see seam.WithoutCure
 
 	// Only the redsync adapter sets these.
-	ofAdapter bool
-	value     *string       // is stored in place of a fresh token
-	limit     time.Duration // of each attempt; 0 for none
-	spent     time.Duration // by the adapter's call, before it made this one
+	value *string       // is stored in place of a fresh token
+	limit time.Duration // of each attempt; 0 for none
+	spent time.Duration // by the adapter's call, before it made this one
 }
 
 func resuming(c *acquireConfig) { c.resumes = true }
@@ -312,23 +311,23 @@ func (c *config) forAcquire(ttl time.Duration, opts []AcquireOption) (acquireCon
 	case a.onWaitSet && a.onWait == nil:
 		return a, errors.New("redlock: OnWait: nil; leave the option out")
 	case a.waitSet && (a.wait < 0 || a.wait > maxTTL):
-		return a, fmt.Errorf("redlock: Wait: %v is outside 0 (no limit) … %v", a.wait, limitInWords(maxTTL))
+		return a, outside(phrase.Wait, a.wait, "0 (no limit)", maxTTL)
 	case a.holdSet && (a.maxHold < ttl || a.maxHold > maxTTL):
-		return a, checkMaxHold("MaxHold:", a.maxHold, ttl)
+		return a, checkMaxHold(phrase.MaxHold.Error()+":", a.maxHold, ttl)
 	}
 	if most := c.longestTTL(); a.minSet && (a.minHold < time.Millisecond || a.minHold > most) {
-		return a, fmt.Errorf("redlock: MinHold: %v is outside 1ms … %v", a.minHold, limitInWords(most))
+		return a, outside(phrase.MinHold, a.minHold, "1ms", most)
 	}
-	return a, checkOwner("Owner", a.owner)
+	return a, checkOwner(phrase.Owner, a.owner)
 }
 
 // checkMaxHold refuses a time limit for a lock that does not suit its TTL. name is what the caller knows the limit as.
 func checkMaxHold(name string, maxHold, ttl time.Duration) error {
 	switch {
 	case maxHold < ttl:
-		return fmt.Errorf("redlock: %s %v is below the ttl of %v; raise it, or use a shorter ttl", name, maxHold, ttl)
+		return fmt.Errorf("redlock: %s %v is below the ttl of %v; raise it, or use a shorter ttl", name, phrase.Duration(maxHold), phrase.Duration(ttl))
 	case maxHold > maxTTL:
-		return fmt.Errorf("redlock: %s %v is above %s", name, maxHold, limitInWords(maxTTL))
+		return fmt.Errorf("redlock: %s %v is above %s", name, phrase.Duration(maxHold), limitInWords(maxTTL))
 	}
 	return nil
 }
@@ -338,5 +337,5 @@ func limitInWords(d time.Duration) string {
 	if d == maxTTL {
 		return "366 days"
 	}
-	return d.String()
+	return phrase.Duration(d).String()
 }

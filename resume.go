@@ -15,6 +15,7 @@ import (
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/lock/round"
 	"github.com/redlock-go/redlock/internal/lock/waiting"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/wire"
 	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
@@ -87,8 +88,8 @@ func (l *Locker) Resume(
 	case q.ownerSet:
 		return nil, errors.New("redlock: Owner: it is part of the token")
 	case wire.IsReleased(token) && !q.keepToken:
-		return nil, fmt.Errorf("redlock: resume %s: %w: it was released, and only MinHold keeps its key",
-			keyname.Quote(key), ErrLost)
+		return nil, fmt.Errorf("redlock: resume %s: %w: it was released, and only %v keeps its key",
+			keyname.Quote(key), ErrLost, phrase.MinHold)
 	}
 	if err := q.checkResumable(token); err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/jobretry"
 	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 // Scheduled makes TryDo or TryAcquire run a job on one of the instances that start it at about the same time.
@@ -102,7 +103,7 @@ func (l *Locker) retryJob(ctx context.Context, q *request) (*Lock, error) {
 		defer l.retrying.Add(-1)
 	}
 	for retry {
-		l.announcePause(q, left()) // a server that was down at first is young once it is up
+		l.advisers.AnnouncePause(q.forAdvisers(), left()) // a server that was down at first is young once it is up
 		// The time is checked after the pause too, because timers stand still while the machine is suspended.
 		if l.nodes.Sleep(ctx, l.pauseBeforeRetry(ctx, q, left())) != nil || left() <= 0 {
 			return nil, l.lastJobError(ctx, q, err)
@@ -126,6 +127,18 @@ type jobStart struct {
 	delayed time.Duration
 }
 
+// allowForWait adjusts the hold of a call that has waited for votes since begin. A hold that began late would also refuse
+// the next run of the work, so it counts from the start of a call that does not wait for a holder.
+func (l *Locker) allowForWait(q *request, begin clock.Instant, wasPause bool) {
+	switch now := l.nodes.Now(); {
+	case q.began == nil:
+	case wasPause && q.holdFollowsPause:
+		*q.began = jobStart{at: now, delayed: l.nodes.Pulse.TotalDelay()}
+	case wasPause, q.retriedAfter > 0: // after a brief wait, a first attempt keeps its hold, because a later instance may wait as long
+		q.retriedAfter += now.Since(begin)
+	}
+}
+
 // refuseLateStart fails a won round if the job may have run on another instance whose hold is over by now. Like a retry,
 // a first attempt gets a quarter of the hold. It may take longer only while it waits for the nodes, as it then does on
 // every instance, but not because this process is busy. After a wait under GuardBrief, the hold ends later too.
@@ -135,7 +148,7 @@ func (l *Locker) refuseLateStart(q *request, grants lease.Grants) *lease.Failure
 		return nil
 	}
 	return grants.Overrule(fmt.Errorf("granted after %v in a busy process, so a hold of %v may have ended meanwhile",
-		clock.Rounded(took), q.minHold))
+		clock.Rounded(took), phrase.Duration(q.minHold)))
 }
 
 func (l *Locker) pauseBeforeRetry(ctx context.Context, q *request, left time.Duration) time.Duration {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/wire"
 	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
@@ -48,10 +49,10 @@ func (l *Locker) explainRefusal(ctx context.Context, q *request, refusal error, 
 		retry = !l.mayBeForeign(state)
 		err = errors.New("its key was taken, but no holder was found; check whether it ran")
 		if i := slices.IndexFunc(state.Nodes, func(n NodeState) bool { return n.Token == "" && n.TTL != 0 }); i >= 0 {
-			err = fmt.Errorf("on %s, its key has a value that %s", state.Nodes[i].Node, wire.MayBeData)
+			err = fmt.Errorf("on %s, its key has a value that %w", state.Nodes[i].Node, phrase.MayBeData)
 		}
 	case state.TTL < 0:
-		err = errors.New("its key has a value without an expiry, which " + wire.MayBeData)
+		err = fmt.Errorf("its key has a value without an expiry, which %w", phrase.MayBeData)
 	case state.Owner == "":
 		retry = false
 		err = fmt.Errorf("another program has set its key (%w)", hide(refusal, ErrHeld))

@@ -17,6 +17,7 @@ func init() {
 	seam.WithSecrets = func(secrets []address.Secrets) any { return Option(func(c *config) { c.secrets = secrets }) }
 	seam.AsJob = func(call *jobretry.Call) any { return AcquireOption(func(c *acquireConfig) { c.job = call }) }
 	seam.HoldAfterPause = AcquireOption(func(c *acquireConfig) { c.holdFollowsPause = true })
+	seam.WithoutCure = AcquireOption(func(c *acquireConfig) { c.wantsNoCure = true })
 	seam.OnPause = func(tell seam.TellPause) any { return Option(func(c *config) { c.onPause = tell }) }
 	seam.Scripts = scripts
 	seam.WithClocks = func(now func() clock.Instant, wallClock func() time.Time) any {

@@ -236,7 +236,7 @@ func (l *Locker) Stats() Stats {
 	}
 	o := l.observer
 	s := Stats{
-		Holding: l.leases.Len(), Waiting: int(o.waiting.Load()),
+		Holding: l.leases.Len(), Waiting: l.advisers.Waiting(),
 		Acquired: o.acquired.Load(), Held: o.held.Load(), NoQuorum: o.noQuorum.Load(),
 		Renewed: o.renewed.Load(), RenewFailed: o.failed.Load(), Lost: o.lost.Load(), Released: o.released.Load(),
 		Waited: o.waited.Load(), WaitTime: time.Duration(o.waitTime.Load()), ReleaseFailed: o.unconfirmed.Load(),

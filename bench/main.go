@@ -50,6 +50,7 @@ import (
 	"github.com/redlock-go/redlock/bench/internal/units"
 	"github.com/redlock-go/redlock/internal/config"
 	"github.com/redlock-go/redlock/internal/config/textfile"
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 const (
@@ -58,6 +59,8 @@ const (
 	exitUsage       = 2
 	exitInterrupted = 130
 )
+
+func init() { phrase.Choose(phrase.Bench) }
 
 func main() {
 	logging.Disable() // go-redis prints every failed dial; here failures are counted and shown
@@ -143,12 +146,12 @@ func (c *command) run(ctx context.Context, args []string) int {
 		c.complain(fmt.Errorf("interrupted after %s of %s: the result is partial", units.Time(r.MeasuredMs),
 			units.Time(r.Inputs.DurationMs)))
 		return exitInterrupted
-	case r.Locks() == 0 && r.FirstFailure() == "":
+	case r.Locks() == 0 && r.FirstFailure().Err == nil:
 		c.complain(errors.New("no cycle began and ended within the measured time: measure for longer (-d)"))
 		return exitNothing
 	case r.Locks() == 0:
-		c.complain(fmt.Errorf("no lock could be taken; %d of %d nodes answered pings, %d needed: %s",
-			r.Answering(), len(r.Nodes), r.Quorum, firstFailure(s, r)))
+		c.complain(fmt.Errorf("no lock could be taken; %d of %d nodes answered pings, %d needed: %w",
+			r.Answering(), len(r.Nodes), r.Quorum, s.Config.Explain(r.FirstFailure().Err)))
 		return exitNothing
 	case len(missing) > 0:
 		return exitNothing
@@ -169,15 +172,10 @@ func isOfConfig(err error) bool {
 	return is
 }
 
-// firstFailure adds a hint if a setting may be at fault.
-func firstFailure(s settings.Settings, r *result.Result) string {
-	return settings.WithoutFlags(s.Config.ExplainText(r.FirstFailure()))
-}
-
 // firstOfItsClass returns a line about a failure, or "" if one of its class has been shown. Callers that share keys without
 // waiting are meant to be refused.
 func (c *command) firstOfItsClass(s settings.Settings, err error, inWarmUp bool) string {
-	class, message := result.Explain(err)
+	class := result.ClassOf(err)
 	isMeant := errors.Is(err, redlock.ErrHeld) && s.Keys < s.Callers && s.Wait == 0
 	if isMeant || slices.Contains(c.told, class) {
 		return ""
@@ -186,8 +184,7 @@ func (c *command) firstOfItsClass(s settings.Settings, err error, inWarmUp bool)
 	if inWarmUp {
 		class += ", in the warm-up"
 	}
-	message = settings.WithoutFlags(s.Config.ExplainText(message))
-	return fmt.Sprintf("bench: first failure (%s): %s", class, textfile.Printable(message))
+	return fmt.Sprintf("bench: first failure (%s): %s", class, textfile.Printable(s.Config.Explain(err).Error()))
 }
 
 // measure sets up the nodes, runs the load on them and takes them down again.
@@ -272,11 +269,7 @@ func (c *command) complain(err error) {
 	if err == nil {
 		return
 	}
-	text := err.Error()
-	if isOfConfig(err) {
-		text = settings.WithoutFlags(text)
-	}
-	lines := strings.Split(text, "\n")
+	lines := strings.Split(err.Error(), "\n")
 	for i, line := range lines {
 		lines[i] = textfile.Printable(line)
 	}

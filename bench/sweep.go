@@ -29,7 +29,7 @@ func (c *command) runSweep(ctx context.Context, s settings.Settings) int {
 			len(swept.Sweep.Runs), c.sweep.steps))
 		return exitInterrupted
 	case swept.Sweep.Locks() == 0:
-		c.complain(fmt.Errorf("no lock could be taken in any run: %s", firstFailure(s, swept.Sweep.Runs[0])))
+		c.complain(fmt.Errorf("no lock could be taken in any run: %w", s.Config.Explain(swept.Sweep.Runs[0].FirstFailure().Err)))
 		return exitNothing
 	case err != nil, printErr != nil, missing != nil:
 		return exitNothing

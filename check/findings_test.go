@@ -468,7 +468,7 @@ func TestTextsNameWhatIsBesideTheNode(t *testing.T) {
 		{"no-key-permission", 3, onNode(0, func(f *facts) { f.set = replied("ERR unknown command 'set'") }), "lacks SET, or has renamed it (ERR"},
 		{"no-permission-beside", 3, func(s *survey) { s.Prefix, s.nodes[0].setReservation = "{app}:", replied(noKey) }, "allow keys like ~{app}:*:redlock-permit-0:redlock-waiters"},
 		{"no-permission-beside", 3, onNode(0, func(f *facts) { f.time = replied("ERR unknown command 'time'") }), "lacks TIME, or has renamed it"},
-		{"probe-failed", 3, onNode(0, func(f *facts) { f.set = replied("OOM command not allowed") }), "SET ended with: OOM command not allowed (the node is out of memory: " + wire.MakeRoom + ")"},
+		{"probe-failed", 3, onNode(0, func(f *facts) { f.set = replied("OOM command not allowed") }), "SET ended with: OOM command not allowed (the node is out of memory: " + wire.MakeRoom().Error() + ")"},
 		{"memory-limit", 3, memory("used_memory:860", 1000, "noeviction"), "86 % of its maxmemory of 1000 bytes"},
 		{"connections-limit", 3, onNode(0, func(f *facts) { f.Connections, f.MaxConnections = 95, 100 }), "leaked connections"},
 

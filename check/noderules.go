@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -199,7 +200,7 @@ func (s *survey) memoryLimit(f *facts) remark {
 		return remark{}
 	}
 	return warning("%.0f %% of its maxmemory of %d bytes is in use, and a full node refuses all new locks: %s",
-		percent, f.MaxMemory, wire.MakeRoom)
+		percent, f.MaxMemory, wire.MakeRoom())
 }
 
 // developer reports whether a node runs an edition with special limits.
@@ -214,7 +215,7 @@ func (s *survey) connectionsLimit(f *facts) remark {
 	switch {
 	case f.isCrowded(0):
 		return warning("%d of at most %d clients are connected: further ones are refused, "+
-			"and lose this node's vote; %s", f.Connections, f.MaxConnections, wire.FreeConnections)
+			"and lose this node's vote; %s", f.Connections, f.MaxConnections, wire.FreeConnections())
 	case f.developer():
 		return info("this edition stops after 10 days, so restart it every week. " +
 			"It accepts clients from at most 10 addresses; an eleventh machine is refused")
@@ -249,7 +250,7 @@ func (s *survey) uptimeLimit(f *facts) remark {
 		return remark{}
 	}
 	return warning("this edition stops after 10 days, and this node started within %v of %s, "+
-		"so they will stop together: restart each on a different day", sameStart, strings.Join(together, ", "))
+		"so they will stop together: restart each on a different day", phrase.Duration(sameStart), strings.Join(together, ", "))
 }
 
 // days writes a long time in days.

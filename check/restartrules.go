@@ -2,9 +2,11 @@ package check
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 // These rules are about restarts, and about the votes that the guard withholds.
@@ -54,7 +56,7 @@ func (s *survey) forgetsOnRestart(f *facts) remark {
 	case f.Persistence == unknown || f.isDurable():
 		return remark{}
 	case s.GuardOff:
-		return critical("%s, and GuardOff ignores that: use GuardAuto, or %s", fact, advice)
+		return critical("%s, and %v ignores that: use %v, or %s", fact, phrase.GuardOff, phrase.GuardAuto, advice)
 	case f.hidesRun() && !f.seen.Denied:
 		return critical("%s, and the restart guard cannot notice it without a run_id: use %s", fact, advice)
 	}
@@ -111,12 +113,12 @@ func (s *survey) guardsAnswer(f *facts) string {
 	case f.loading || answered(f.set, "LOADING"):
 		return "it is still loading its data, and cannot vote before it has finished; check again then"
 	case s.GuardOff:
-		return "it votes (GuardOff), even if it lost keys that are held"
+		return fmt.Sprintf("it votes (%v), even if it lost keys that are held", phrase.GuardOff)
 	case f.hidesRun() && !f.seen.Silent && !f.seen.Denied:
 		return "it votes, since it does not tell its run_id, even if it lost keys that are held"
 	case s.GuardBrief:
-		return "it votes after 2s (GuardBrief), which holders have to restore their keys"
+		return fmt.Sprintf("it votes after 2s (%v), which holders have to restore their keys", phrase.GuardBrief)
 	}
-	return "it has no vote until it has run for one TTL (or WithMaxTTL); " +
-		"that ends by itself, but find out why it restarted unless it is new"
+	return fmt.Sprintf("it has no vote until it has run for one TTL (or %v); "+
+		"that ends by itself, but find out why it restarted unless it is new", phrase.MaxTTL)
 }

@@ -37,7 +37,7 @@ func (f *facts) whyUnreachable() string {
 		text += " (if it answers PING, the network may lose large packets: check the MTU)"
 	}
 	named := slices.IndexFunc(f.sentinels, func(t transport.SentinelTrial) bool { return t.Err == nil })
-	if named < 0 || strings.Contains(text, "primary") {
+	if named < 0 || errors.Is(f.Err, wire.ErrOfSet) {
 		return text
 	}
 	return "primary " + clean(f.sentinels[named].Primary) + ": " + text
@@ -48,10 +48,10 @@ func (f *facts) lacksSentinel() bool {
 }
 
 func (s *survey) sentinelFailed(f *facts) remark {
-	var faults []wire.Fault
+	var faults wire.Faults
 	for _, t := range f.sentinels {
 		if t.Err != nil {
-			faults = append(faults, wire.Fault{Node: t.Addr, Cause: cleanError(t.Err)})
+			faults = append(faults, wire.Fault{Node: t.Addr, Err: errors.New(cleanError(t.Err))})
 		}
 	}
 	switch {
@@ -59,12 +59,12 @@ func (s *survey) sentinelFailed(f *facts) remark {
 		return remark{}
 	case !f.lacksSentinel():
 		return warning("Sentinel %s; the others name the primary, but a failover may be noticed later or not at all",
-			wire.TellFaults(faults))
-	case f.Err != nil && strings.Contains(f.Err.Error(), "no Sentinel"): // the finding unreachable tells of them
+			faults)
+	case errors.Is(f.Err, wire.ErrNoSentinel): // the finding unreachable tells of them
 		return remark{}
 	}
 	return critical("Sentinel %s; new clients cannot find the primary, and a failover may go unnoticed",
-		wire.TellFaults(faults))
+		faults)
 }
 
 func (s *survey) sentinelsDisagree(f *facts) remark {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -36,8 +37,8 @@ func (s *survey) noKeyPermission(f *facts) remark {
 		return critical("%s (%s): no locks can be acquired there; docs/nodes.md lists the commands that locks need",
 			barred("SET", f.set), replyText(f.set))
 	case keyDenied:
-		return warning("the node's user may not write the key that was tried, so the rest could not be checked; " +
-			"if your own keys are allowed, give the check alone a WithKeyPrefix that the user may write")
+		return warning("the node's user may not write the key that was tried, so the rest could not be checked; "+
+			"if your own keys are allowed, give the check alone a %v that the user may write", phrase.KeyPrefix)
 	}
 	return remark{}
 }
@@ -284,8 +285,8 @@ func (s *survey) slowForTimeout(f *facts) remark {
 		return remark{}
 	}
 	return warning("its %s of %v is above a tenth of the node timeout (%v), "+
-		"so under load its vote may come too late: use WithNodeTimeout(%v) or more, or %s",
-		what, clock.Rounded(took), s.NodeTimeout, clock.Rounded(10*took), remedy)
+		"so under load its vote may come too late: use %s or more, or %s",
+		what, clock.Rounded(took), phrase.Duration(s.NodeTimeout), phrase.Set(phrase.NodeTimeout, clock.Rounded(10*took)), remedy)
 }
 
 func (s *survey) distantNode(f *facts) remark {
@@ -297,5 +298,5 @@ func (s *survey) distantNode(f *facts) remark {
 	}
 	return info("its round trip of %v is far above that of a quorum, which slows the keys whose waiting lists it keeps; "+
 		"if it is far away and not just busy, give every client ?gate=last on this address "+
-		"and on no nearer one (New takes no mark; see docs/nodes.md#a-distant-node)", clock.Rounded(f.RoundTrip))
+		"and on no nearer one (%vsee docs/nodes.md#a-distant-node)", clock.Rounded(f.RoundTrip), phrase.NewTakesNoMark)
 }

@@ -15,7 +15,10 @@ import (
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/phrase"
 )
+
+func init() { phrase.Choose(phrase.Command) }
 
 func main() {
 	redis.SetLogger(silent{})    // it would print failed dials to stderr; our errors name the nodes

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
-	"github.com/redlock-go/redlock/internal/seam"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -65,7 +65,10 @@ func TestWaitingIsAdvisedOnlyIfTheHolderIsLikelyToEnd(t *testing.T) {
 
 func TestKeysAndOwnersAreShownAsTheyWereGiven(t *testing.T) {
 	servers, i := embedded(t, 1)
-	for _, key := range []string{"1h0m0s", "a 2m0s b", "MinHold", "WithTLS(x)", wire.GivePassword, seam.PauseEnds, "IP SANs"} {
+	for _, key := range []string{
+		"1h0m0s", "a 2m0s b", "MinHold", "WithTLS(x)", "IP SANs", "allow more with redlock.Wait",
+		phrase.GivePassword.Error(), phrase.PauseEnds.Error(), phrase.AllowMore.Error(),
+	} {
 		put(t, key, wire.NewToken("MaxHold"), time.Hour, servers...)
 		said := i.refusal(t, key)
 		assert.Contains(t, said, strconv.Quote(key)+" is held by MaxHold for")

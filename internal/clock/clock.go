@@ -3,6 +3,8 @@ package clock
 import (
 	"math"
 	"time"
+
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 // Instant is a moment on the suspend-aware clock. The zero Instant is long ago.
@@ -85,11 +87,11 @@ func sum(a, b time.Duration) time.Duration {
 }
 
 // Rounded shortens a duration for people to about three digits.
-func Rounded(d time.Duration) time.Duration {
+func Rounded(d time.Duration) phrase.Duration {
 	for unit := time.Duration(1); unit < time.Hour; unit *= 10 {
 		if d < 1000*unit {
-			return d.Round(unit)
+			return phrase.Duration(d.Round(unit))
 		}
 	}
-	return d.Round(time.Second)
+	return phrase.Duration(d.Round(time.Second))
 }

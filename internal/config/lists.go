@@ -62,8 +62,3 @@ func onlyHead(nodes []string) string {
 	}
 	return headOf(nodes[0])
 }
-
-// lacksHead reports whether the text of an error says that a node lacks the login that only the first node was given.
-func (s Settings) lacksHead(text string) bool {
-	return s.onlyFirstHasLogin && strings.Contains(text, "NOAUTH")
-}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 func loadList(list string, secure bool, env map[string]string) (Settings, error) {
@@ -39,8 +41,8 @@ func TestANodeThatLacksTheLoginOfTheFirstGetsAHintWhenItFails(t *testing.T) {
 	} {
 		s, err := loadList(list, false, nil)
 		require.NoError(t, err, "the list may be right")
-		assert.Equal(t, hinted, strings.HasSuffix(s.ExplainText("b: NOAUTH Authentication required"), firstURLHint), list)
-		assert.Equal(t, "held by b", s.ExplainText("held by b"))
+		assert.Equal(t, hinted, s.Hint(wire.Error("NOAUTH Authentication required")) == firstURLHint, list)
+		assert.Empty(t, s.Hint(wire.Error("LOADING")))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/transport/address"
 )
@@ -40,7 +41,7 @@ func (s Settings) Open(opts ...redlock.Option) (*redlock.Locker, error) {
 	}
 	l, err := redlock.Open(s.Nodes, append(opts, seam.WithSecrets(secrets).(redlock.Option))...)
 	if err != nil {
-		return nil, &Error{errors.New(s.inWords(err))}
+		return nil, s.refusal(err)
 	}
 	return l, nil
 }
@@ -64,29 +65,18 @@ func (s Settings) security() (settings *tls.Config, secrets []address.Secrets, e
 	return settings, secrets, nil
 }
 
-// inWords says an error of the library in the words of the command.
-func (s Settings) inWords(err error) string {
-	text := strings.TrimPrefix(err.Error(), "redlock: ")
-	for i := range s.Nodes {
-		text = strings.ReplaceAll(text, fmt.Sprintf("urls[%d]", i), fmt.Sprintf("number %d", i+1))
+// refusal names the setting that the library has refused with err, and where that setting comes from.
+func (s Settings) refusal(err error) *Error {
+	invalid, _ := errors.AsType[phrase.Invalid](err)
+	switch invalid.Setting {
+	case nil:
+		return &Error{fmt.Errorf("%s: %s", s.Where("nodes"), strings.TrimPrefix(err.Error(), "redlock: "))}
+	case phrase.NodeTimeout:
+		return &Error{fmt.Errorf("%s: %w", s.Where("node-timeout"), invalid.Why)}
+	case phrase.MaxTTL:
+		return &Error{fmt.Errorf("%s: %w", s.Where("max-ttl"), invalid.Why)}
 	}
-	about := s.Where("nodes")
-	for option, flag := range flagOf {
-		if rest, found := strings.CutPrefix(text, option+": "); found {
-			about = flag
-			text = rest
-			if setting, ok := strings.CutPrefix(flag, "--"); ok {
-				about = s.Where(setting)
-			}
-		}
-	}
-	return fmt.Sprintf("%s: %s", about, NewWording(LibraryAdvice...).Of(text))
-}
-
-// flagOf names the flags for options of the library.
-var flagOf = map[string]string{
-	"WithNodeTimeout": "--node-timeout", "WithMaxTTL": "--max-ttl", "WithKeyPrefix": "--prefix",
-	"WithTLS": "the settings for TLS",
+	return &Error{fmt.Errorf("%w: %w", invalid.Setting, invalid.Why)}
 }
 
 // ClientOptions returns how to make a client for each node, for other commands than those of locks. An error is an
@@ -94,14 +84,14 @@ var flagOf = map[string]string{
 func ClientOptions(s Settings) ([]address.Node, error) {
 	options, err := address.Parse(s.Nodes, s.Timeout())
 	if err != nil {
-		return nil, &Error{errors.New(s.inWords(err))}
+		return nil, s.refusal(err)
 	}
 	settings, secrets, err := s.security()
 	if err != nil {
 		return nil, &Error{err}
 	}
 	if err := address.WithTLS(options, settings); err != nil {
-		return nil, &Error{errors.New(s.inWords(err))}
+		return nil, s.refusal(err)
 	}
 	for i := range options {
 		options[i].Secrets = secrets[i]

@@ -7,24 +7,12 @@ import (
 	"unicode/utf8"
 
 	"github.com/redlock-go/redlock/internal/config/textfile"
-	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Variables are the environment variables with the nodes and their logins.
 var Variables = []string{
 	"REDLOCK_NODES", "REDLOCK_USERNAME", "REDLOCK_PASSWORD", "REDLOCK_PASSWORD_FILE",
 	"REDLOCK_SENTINEL_USERNAME", "REDLOCK_SENTINEL_PASSWORD", "REDLOCK_SENTINEL_PASSWORD_FILE",
-}
-
-// checkSentinelPassword is what the tools say in place of [wire.CheckSentinelPassword].
-const checkSentinelPassword = "check the Sentinels' user and password in REDLOCK_SENTINEL_USERNAME and " +
-	"REDLOCK_SENTINEL_PASSWORD, or in the URL"
-
-// sentinelAdvice has pairs for [NewWording]: the library's advice about the Sentinels' login, and the tools'.
-var sentinelAdvice = []string{
-	wire.GiveSentinelPassword, "put the Sentinels' password in REDLOCK_SENTINEL_PASSWORD, or REDLOCK_SENTINEL_PASSWORD_FILE",
-	wire.CheckSentinelPassword, checkSentinelPassword,
-	wire.DropSentinelPassword, "remove it from REDLOCK_SENTINEL_PASSWORD or the URL, and put the primary's in REDLOCK_PASSWORD",
 }
 
 // passwordOrigin is where a password comes from.

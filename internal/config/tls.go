@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"github.com/redlock-go/redlock/internal/config/textfile"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/transport/address"
-	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // TLS says how to reach nodes by TLS. The names are those of redis-cli. If any of them is set,
@@ -40,71 +40,6 @@ func (t *TLS) replaceTLS(given TLS) {
 }
 
 func (t TLS) wantsTLS() bool { return t != (TLS{}) }
-
-// CheckPassword is what the tools say in place of [wire.CheckPassword].
-const CheckPassword = "check REDLOCK_USERNAME and REDLOCK_PASSWORD, or the URLs"
-
-// noTLSHint is for silent nodes: a plain server waits for the rest of a TLS greeting.
-const noTLSHint = "if the nodes do not speak TLS, leave out --tls, the certificates and rediss://"
-
-// tlsHints has the flag that helps, by a part of the error's text.
-var tlsHints = []struct{ part, hint string }{
-	{"unknown authority", "--cacert gives the authority to trust"},
-	{"IP SANs", "--sni gives the name in the certificates"},
-	{"certificate is valid for", "--sni gives the name in the certificates"},
-	{"certificate required", "--cert and --key give a client certificate"},
-}
-
-// Explain adds a hint to an error about the password, TLS, or nodes that may not speak TLS.
-func (s Settings) Explain(err error) error {
-	if err == nil {
-		return nil
-	}
-	if hint := s.hint(err.Error()); hint != "" {
-		return fmt.Errorf("%w; %s", err, hint)
-	}
-	return err
-}
-
-// ExplainText is [Settings.Explain] for a finding of a check.
-func (s Settings) ExplainText(text string) string {
-	if hint := s.hint(text); hint != "" {
-		return text + "; " + hint
-	}
-	return text
-}
-
-func (s Settings) hint(text string) string {
-	text = WithoutQuoted(text)
-	if s.lacksHead(text) {
-		return firstURLHint
-	}
-	if strings.Contains(text, wire.CheckPassword) || strings.Contains(text, CheckPassword) {
-		return s.passwordFrom.hint(s.Password)
-	}
-	if strings.Contains(text, wire.CheckSentinelPassword) || strings.Contains(text, checkSentinelPassword) {
-		return s.sentinelPasswordFrom.hint(s.SentinelPassword)
-	}
-	for _, h := range tlsHints {
-		if strings.Contains(text, h.part) {
-			return h.hint
-		}
-	}
-	if s.mayLackTLS(text) {
-		return noTLSHint
-	}
-	return ""
-}
-
-func (s Settings) mayLackTLS(text string) bool {
-	silent := strings.Contains(text, "no answer within") || strings.Contains(text, "not connected within")
-	hasHint := strings.Contains(text, "speak TLS") || strings.Contains(text, wire.ErrSlowLookUp.Error())
-	wasReached := strings.Contains(text, "primary") // a Sentinel or the Cluster has named it
-	if !silent || hasHint || wasReached {
-		return false
-	}
-	return s.UsesTLS()
-}
 
 // UsesTLS reports whether a setting or the URL of any node asks for TLS.
 func (s Settings) UsesTLS() bool {
@@ -151,7 +86,7 @@ func (s Settings) tlsConfig(read func(setting, path string) ([]byte, error)) (*t
 		}
 	}
 	if (s.Cert == "") != (s.Key == "") {
-		return nil, errors.New("--cert and --key belong together; one is missing")
+		return nil, fmt.Errorf("%v and %v belong together; one is missing", phrase.Cert, phrase.Key)
 	}
 	if s.Cert != "" {
 		cert, certErr := read("cert", s.Cert)

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 const notExpanded = "redlock does not expand variables or templates in this file"
@@ -43,18 +45,18 @@ func (from Sources) checkVariables(s Settings) error {
 			continue
 		}
 		if name == "prefix" {
-			return fmt.Errorf("%s: the value seems to have a variable, but %s; write it out, or use --prefix", s.Where(name), notExpanded)
+			return fmt.Errorf("%s: the value seems to have a variable, but %s; write it out%s", s.Where(name), notExpanded, orOverride(name))
 		}
-		from.Warn(fmt.Sprintf("%s: the value is used literally, because %s; write it out, or use %s",
-			s.Where(name), notExpanded, overrideOf(name)))
+		from.Warn(fmt.Sprintf("%s: the value is used literally, because %s; write it out%s",
+			s.Where(name), notExpanded, orOverride(name)))
 	}
 	return nil
 }
 
-// overrideOf names the variable or flag that takes the place of a setting.
-func overrideOf(setting string) string {
+// orOverride returns a clause that names the variable or flag that takes the place of a setting.
+func orOverride(setting string) string {
 	if variable := variableOf(setting); slices.Contains(Variables, variable) {
-		return variable
+		return ", or use " + variable
 	}
-	return "--" + setting
+	return phrase.OrFlag(setting)
 }

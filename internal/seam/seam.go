@@ -28,9 +28,6 @@ type Layers struct {
 // token is their marker. That needs none of the rights of readers, but also frees those that have come meanwhile.
 type AllReaders struct{}
 
-// PauseEnds is in the text of each error that only the restart guard has caused.
-const PauseEnds = "this pause of the restart guard ends by itself"
-
 var (
 	// WithSecrets returns a redlock.Option for Open, with the secrets of each URL.
 	WithSecrets func(secrets []address.Secrets) any
@@ -41,6 +38,9 @@ var (
 	// HoldAfterPause is the redlock.AcquireOption for a MinHold that the user has not chosen, and that only keeps apart machines
 	// which ask together. The call waits for young nodes as if it had no hold, and the hold begins after that wait.
 	HoldAfterPause any
+
+	// WithoutCure is the redlock.AcquireOption for a call whose error must not advise a longer wait.
+	WithoutCure any
 
 	// OnPause returns a redlock.Option that replaces the line in the log about a long wait for young nodes. tell is called once,
 	// on the goroutine of the first such call.

@@ -7,6 +7,8 @@ import (
 	"os"
 	"regexp"
 	"strings"
+
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 // serverError is the client library's interface for errors from a server.
@@ -51,55 +53,55 @@ const rights = "the node's user needs SET, GET, DEL, EXISTS, PTTL, PEXPIRE, EVAL
 
 const lacking = "the node lacks a command that locks need, or has renamed it"
 
-// These are advice for users of the library. The tools put their own settings in its place.
-const (
-	GivePassword  = "put it into the node's URL after a colon, as in :password@host"
-	CheckPassword = "check user and password in the node's URL"
+// MakeRoom returns the advice for a node that is full or nearly full.
+func MakeRoom() error {
+	return fmt.Errorf("raise maxmemory, and see whether fences, keys kept by %w or other data fill it; "+
+		"do not flush it, because that frees held locks", phrase.MinHold)
+}
 
-	GiveSentinelPassword  = "put the Sentinels' password before the host, as in redis+sentinel://:password@host"
-	CheckSentinelPassword = "check the Sentinels' user and password, which stand before the host"
-	DropSentinelPassword  = "remove the one before the host, and give the primary's as &password="
-
-	TrustCertificate  = "trust its authority with RootCAs in WithTLS or in your client's TLSConfig"
-	ReloadCertificate = "restart this process, or load it with GetClientCertificate in the tls.Config"
-)
-
-// MakeRoom is the advice for a node that is full or nearly full.
-const MakeRoom = "raise maxmemory, and see whether fences, keys kept by MinHold or other data fill it; " +
-	"do not flush it, because that frees held locks"
-
-// FreeConnections is the advice for a node that has reached maxclients, or nearly.
-const FreeConnections = "look in CLIENT LIST for leaked connections, as from Lockers that are never closed, or raise maxclients"
+// FreeConnections returns the advice for a node that has reached maxclients, or nearly.
+func FreeConnections() error {
+	return fmt.Errorf("look in CLIENT LIST for leaked connections, as from %w, or raise maxclients", phrase.UnclosedLockers)
+}
 
 const isReplica = "this node is a replica: give the address of its primary, unless a failover is under way"
 
-// certificateAdvice goes by the text of an error, because the error of a Sentinel or of a Cluster's primary has lost its type.
-var certificateAdvice = []struct {
-	cause *regexp.Regexp
-	text  string
-}{
-	{regexp.MustCompile(`x509: certificate signed by unknown authority`), TrustCertificate},
-	{regexp.MustCompile(`x509: certificate has expired .* is after`), "the server's certificate or its authority has expired, " +
-		"unless this machine's clock is wrong: renew it, and load it there with CONFIG SET tls-cert-file"},
-	{regexp.MustCompile(`x509: certificate has expired .* is before`),
-		"the server's certificate or its authority is not valid yet: check this machine's clock"},
-	{regexp.MustCompile(`tls: expired certificate`), "this client's certificate or its authority has expired, " +
-		"unless the server's clock is wrong: renew it, and then " + ReloadCertificate},
+// certificateAdvice returns what to do about an error of TLS, or nil. It goes by the words of crypto/tls, because the error of a
+// Sentinel or of a Cluster's primary has lost its type.
+func certificateAdvice(text string) error {
+	hasExpired := strings.Contains(text, "x509: certificate has expired")
+	switch {
+	case strings.Contains(text, "x509: certificate signed by unknown authority") && phrase.TrustCertificate.Error() != "":
+		return phrase.TrustCertificate
+	case hasExpired && strings.Contains(text, " is after"):
+		return errors.New("the server's certificate or its authority has expired, " +
+			"unless this machine's clock is wrong: renew it, and load it there with CONFIG SET tls-cert-file")
+	case hasExpired && strings.Contains(text, " is before"):
+		return errors.New("the server's certificate or its authority is not valid yet: check this machine's clock")
+	case strings.Contains(text, "tls: expired certificate"):
+		return fmt.Errorf("this client's certificate or its authority has expired, "+
+			"unless the server's clock is wrong: renew it, and then %w", phrase.ReloadCertificate)
+	}
+	return nil
 }
 
-// advice says what to do about an error. The start of the error's text decides.
+// A Cluster poses as one server, so it tells of the faults of a primary in replies that begin like this. A reply is only
+// text, so it has the words of a [Fact] in place of the fact.
+const (
+	PrimaryDown   = "CLUSTERDOWN the primary of slot"
+	PrimaryPaused = "TRYAGAIN the key's primary"
+)
+
+// advice says what to do about a reply that begins with the prefix. [adviceFor] has the advice that depends on the reader.
 var advice = []struct{ prefix, text string }{
 	{"READONLY", isReplica},
 	{"MASTERDOWN", isReplica},
 	{"NOREPLICAS", "the node takes no writes until min-replicas-to-write replicas are connected: check them"},
 	{"CROSSSLOT", "this node is a cluster: give the keys of one lock the same {tag} wherever they are locked, or use independent nodes"},
-	{"CLUSTERDOWN the primary of slot", "check that server, and the network between it and this machine"},
+	{PrimaryDown, "check that server, and the network between it and this machine"},
 	{"CLUSTERDOWN", "this node belongs to a cluster that lacks a primary: wait for its failover, repair it, or give independent nodes"},
-	{"TRYAGAIN the key's primary", "as during a failover or CLIENT PAUSE"},
+	{PrimaryPaused, "as during a failover or CLIENT PAUSE"},
 	{"TRYAGAIN", "the cluster is moving the slot of this key"},
-	{"NOAUTH", "the node wants a password: " + GivePassword},
-	{"WRONGPASS", CheckPassword},
-	{"invalid password", CheckPassword}, // before Redis 6
 	{"wrong number of arguments for 'auth'", "the node has no users: give only a password"},
 	{"NOPERM", rights},
 	{"The user executing the script can't", rights},
@@ -109,16 +111,13 @@ var advice = []struct{ prefix, text string }{
 	{"unknown command", lacking},
 	{"Unknown Redis command", lacking}, // in a script
 	{"NOTIME", "shared locks need TIME in scripts; other locks work without it"},
-	{"WRONGTYPE", "the key holds something else than a lock, which " + MayBeData},
 	{"FENCEFULL",
 		"set this machine's clock if it is wrong; or else delete {key}:redlock-fence on all nodes, " +
 			"and the number that the guarded resource has stored"},
-	{"OOM", "the node is out of memory: " + MakeRoom},
 	{"MISCONF", "the node cannot write to its disk: make room there, or see its log"},
 	{"BUSY ", "another client's script blocks the node"},
 	{"redis: nil", "go-redis has missed a value, for example because the Sentinels do not know the master name"},
 	{"LOADING", "the node is still loading its data"},
-	{"max number of clients", "the node has no room for another connection: " + FreeConnections},
 	{"DENIED", "the node is in protected mode: set a password, and give it to all its clients"},
 }
 
@@ -126,7 +125,7 @@ var advice = []struct{ prefix, text string }{
 // Explain returns "timed out" without the original error, because the deadline is not the caller's.
 func Explain(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
-		return errors.New("timed out")
+		return ErrTimedOut
 	}
 	if err != nil && Printable(err.Error()) != err.Error() {
 		err = printableError{err}
@@ -137,13 +136,7 @@ func Explain(err error) error {
 	if reply, ok := errors.AsType[serverError](err); ok {
 		return Advised(err, reply.Error())
 	}
-	text := fmt.Sprint(err)
-	for _, a := range certificateAdvice {
-		if a.cause.MatchString(text) && !strings.Contains(text, a.text) {
-			err = fmt.Errorf("%w (%s)", err, a.text)
-		}
-	}
-	return err
+	return withAdvice(err, certificateAdvice(fmt.Sprint(err)))
 }
 
 // answers reports whether err is a server's error with this prefix. Neither case nor a leading "ERR
@@ -174,32 +167,44 @@ func causeIn(text string) string {
 }
 
 // Advised adds advice to err. The text of the server's error decides which.
-func Advised(err error, text string) error {
-	advice := adviceFor(causeIn(text))
-	if advice == "" || strings.Contains(err.Error(), "("+advice+")") {
+func Advised(err error, text string) error { return withAdvice(err, adviceFor(causeIn(text))) }
+
+// withAdvice adds advice to err, unless that is nil or err has some already.
+func withAdvice(err, advice error) error {
+	if advice == nil || errors.Is(err, errAdvised) {
 		return err
 	}
-	return fmt.Errorf("%w (%s)", err, advice)
+	return Mark(fmt.Errorf("%w (%w)", err, advice), errAdvised)
 }
 
-func adviceFor(cause string) string {
-	if strings.HasPrefix(cause, "NOPERM") && strings.Contains(cause, "to run the 'cluster") {
-		return "the user of a Cluster needs CLUSTER SLOTS: add +cluster|slots to its rights"
-	}
-	if strings.HasPrefix(cause, "NOPERM") && strings.Contains(cause, "to run the 'select'") {
-		return "a database other than 0 needs SELECT: add +select to the user's rights"
-	}
-	if strings.HasPrefix(cause, "MOVED") {
+func adviceFor(cause string) error {
+	begins := func(prefix string) bool { return strings.HasPrefix(cause, prefix) }
+	switch {
+	case begins("NOPERM") && strings.Contains(cause, "to run the 'cluster"):
+		return errors.New("the user of a Cluster needs CLUSTER SLOTS: add +cluster|slots to its rights")
+	case begins("NOPERM") && strings.Contains(cause, "to run the 'select'"):
+		return errors.New("a database other than 0 needs SELECT: add +select to the user's rights")
+	case begins("MOVED"):
 		var addr string
 		_, _ = fmt.Sscanf(cause, "MOVED %d %s", new(int), &addr) // ClusterURL copes without one
-		return "this node belongs to a cluster: write " + ClusterURL(addr) + ", or give a ClusterClient to New"
+		return fmt.Errorf("this node belongs to a cluster: write %s%w", ClusterURL(addr), phrase.OrClusterClient)
+	case begins("NOAUTH"):
+		return fmt.Errorf("the node wants a password: %w", phrase.GivePassword)
+	case begins("WRONGPASS"), begins("invalid password"): // the latter before Redis 6
+		return phrase.CheckPassword
+	case begins("WRONGTYPE"):
+		return fmt.Errorf("the key holds something else than a lock, which %w", phrase.MayBeData)
+	case begins("OOM"):
+		return fmt.Errorf("the node is out of memory: %w", MakeRoom())
+	case begins("max number of clients"):
+		return fmt.Errorf("the node has no room for another connection: %w", FreeConnections())
 	}
 	for _, a := range advice {
-		if strings.HasPrefix(cause, a.prefix) {
-			return a.text
+		if begins(a.prefix) {
+			return errors.New(a.text)
 		}
 	}
-	return ""
+	return nil
 }
 
 // ClusterURL tells people the URL of the cluster that has a server with this address. It has a placeholder if that is
@@ -219,6 +224,3 @@ func Unexpected(v Value, to string) error {
 	text := RedactReply(v.String())
 	return Advised(fmt.Errorf("unexpected reply %.100q to %s", text, to), text)
 }
-
-// MayBeData ends a sentence about a value under a lock's key that no lock has stored.
-const MayBeData = `may be data; keep locks apart from data with a prefix such as "lock:" (WithKeyPrefix), on all clients at once`

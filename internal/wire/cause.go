@@ -1,25 +1,30 @@
 package wire
 
 import (
+	"errors"
 	"regexp"
+	"slices"
 	"strings"
+
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
-// causes sorts errors by their text, because neither servers nor all layers below keep types. The
-// first match decides.
+// causes sorts errors by the facts that we have put into them, and by the words of servers, of go-redis and of the standard
+// library, which keep no types. The first match decides.
 var causes = []struct {
-	name    string
-	phrases []string
+	name  string
+	facts []error
+	words []string
 }{
-	{"duplicate", []string{"the same server as"}}, // first, because the name of a node follows
-	{"auth", []string{"noauth", "wrongpass", "password", "credentials provider", "'auth'", "`auth`"}},
-	{"permission", []string{"noperm", "acl failure", "user executing the script"}},
-	{"replica", []string{"readonly ", "masterdown "}},
-	{"full", []string{"out of memory", "nearly full", "is evicting", "max number of clients"}},
-	{"loading", []string{"still loading"}},
-	{"tls", []string{"tls: ", "x509: ", ": the node speaks tls"}},
-	{"timeout", []string{"no answer", "not connected within", "timed out", "i/o timeout"}},
-	{"unreachable", []string{"dial ", "connection ", "eof", "broken pipe", "closed pipe"}},
+	{"duplicate", []error{ErrDuplicate}, nil},
+	{"auth", []error{ErrProvider, phrase.DropSentinelPassword}, []string{"noauth", "wrongpass", "password", "'auth'", "`auth`"}},
+	{"permission", nil, []string{"noperm", "acl failure", "user executing the script"}},
+	{"replica", nil, []string{"readonly ", "masterdown "}},
+	{"full", []error{ErrFull}, []string{": oom ", "max number of clients"}},
+	{"loading", []error{ErrLoading}, []string{": loading "}},
+	{"tls", []error{ErrSpeaksTLS}, []string{"tls: ", "x509: "}},
+	{"timeout", []error{ErrNoAnswer, ErrTimedOut}, []string{"i/o timeout", string(ErrNoAnswer), string(ErrTimedOut)}}, // see [PrimaryDown]
+	{"unreachable", nil, []string{"dial ", "connection ", "eof", "broken pipe", "closed pipe"}},
 }
 
 // chosenText matches the parts of an error, in lower case, that users have chosen. They must not decide its cause: a node
@@ -37,12 +42,11 @@ func Cause(err error) string {
 	if err == nil {
 		return ""
 	}
-	text := chosenText.ReplaceAllString(strings.ToLower(err.Error()), " ")
+	text := ": " + chosenText.ReplaceAllString(strings.ToLower(err.Error()), " ")
 	for _, cause := range causes {
-		for _, phrase := range cause.phrases {
-			if strings.Contains(text, phrase) {
-				return cause.name
-			}
+		if slices.ContainsFunc(cause.facts, func(fact error) bool { return errors.Is(err, fact) }) ||
+			slices.ContainsFunc(cause.words, func(word string) bool { return strings.Contains(text, word) }) {
+			return cause.name
 		}
 	}
 	return "other"

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 func TestCauseSurvivesRedaction(t *testing.T) {
@@ -40,7 +42,6 @@ func TestNamesDoNotDecideTheCause(t *testing.T) {
 		"no answer within 1s; the look-up of password-reset has taken 1s":                  "timeout",
 		"primary password-reset:6379: timed out":                                           "timeout",
 		"its primary geoff:6379 is odd":                                                    "other",
-		"the same server as password-reset via a:1, so one of them votes":                  "duplicate",
 		"x509: certificate is valid for password-reset, not redis":                         "tls",
 		`knows no primary named "password": correct master_name (it knows wrongpass)`:      "other",
 		"NOPERM this user has no permissions to access the 'password' key":                 "permission",
@@ -49,4 +50,23 @@ func TestNamesDoNotDecideTheCause(t *testing.T) {
 	} {
 		require.Equal(t, want, Cause(errors.New(text)), text)
 	}
+}
+
+func TestAFactDecidesTheCauseWhateverTheWords(t *testing.T) {
+	for fact, want := range map[Fact]string{
+		ErrDuplicate: "duplicate", ErrProvider: "auth", ErrFull: "full", ErrLoading: "loading", ErrSpeaksTLS: "tls",
+		ErrNoAnswer: "timeout", ErrTimedOut: "timeout",
+	} {
+		err := Mark(errors.New("any words about a connection to it"), fact)
+		require.Equal(t, want, Cause(err))
+		require.Equal(t, want, Cause(Sealed(err)))
+	}
+	require.Equal(t, "duplicate", Cause(Mark(errors.New("a twin of password-reset via a:1"), ErrDuplicate)))
+}
+
+func TestASealedErrorHidesAllButFactsAndPhrases(t *testing.T) {
+	err := Sealed(errors.Join(Explain(Error("WRONGPASS")), os.ErrDeadlineExceeded))
+	require.ErrorIs(t, err, phrase.CheckPassword)
+	require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
+	require.False(t, IsReply(err))
 }

@@ -8,14 +8,20 @@ import (
 )
 
 // Fault is why a node has not done what it was asked.
-type Fault struct{ Node, Cause string }
+type Fault struct {
+	Node string
+	Err  error
+}
+
+// Faults is an error that wraps none of the nodes' errors, because a node's timeout must not look like the caller's.
+type Faults []Fault
 
 // socketPlace matches what package net puts before the cause of an error: "dial tcp 10.0.0.1:6379: connect: ". Its
 // group is the address of the server.
 var socketPlace = regexp.MustCompile(`\b(?:dial|read|write) (?:tcp|unix) (?:\S+->)?(\S+): (?:connect: |read: |write: )?`)
 
-// TellFaults lists faults for people, and gives equal causes once: "a, b: connection refused; c: timed out".
-func TellFaults(faults []Fault) string {
+// Error lists the faults for people, and gives equal causes once: "a, b: connection refused; c: timed out".
+func (faults Faults) Error() string {
 	type group struct {
 		nodes []string
 		cause string // without the address
@@ -23,7 +29,7 @@ func TellFaults(faults []Fault) string {
 	}
 	var groups []group
 	for _, f := range faults {
-		cause := socketPlace.ReplaceAllString(f.Cause, "")
+		cause := socketPlace.ReplaceAllString(f.Err.Error(), "")
 		fits := func(g group) bool { // each Sentinel advises a URL with its own address, and one of those URLs is enough
 			return isSameCause(g.cause, strings.ReplaceAll(cause, "+sentinel://"+f.Node, "+sentinel://"+g.first.Node))
 		}
@@ -36,11 +42,19 @@ func TellFaults(faults []Fault) string {
 	parts := make([]string, len(groups))
 	for i, g := range groups {
 		if len(g.nodes) == 1 && g.first.namesOtherAddress() {
-			g.cause = g.first.Cause
+			g.cause = g.first.Err.Error()
 		}
 		parts[i] = strings.Join(g.nodes, ", ") + ": " + g.cause
 	}
 	return strings.Join(parts, "; ")
+}
+
+// Errs returns the errors of the nodes.
+func (faults Faults) Errs() (errs []error) {
+	for _, f := range faults {
+		errs = append(errs, f.Err)
+	}
+	return errs
 }
 
 var duration = regexp.MustCompile(`\b(?:[\d.]+(?:h|ms|m|s))+\b`)
@@ -60,6 +74,6 @@ func isSameCause(a, b string) bool {
 
 // namesOtherAddress reports whether the cause tells where the node's name has led, as with DNS or a Sentinel set.
 func (f Fault) namesOtherAddress() bool {
-	place := socketPlace.FindStringSubmatch(f.Cause)
+	place := socketPlace.FindStringSubmatch(f.Err.Error())
 	return place != nil && place[1] != f.Node
 }

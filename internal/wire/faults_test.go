@@ -1,13 +1,14 @@
 package wire
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
 func TestEqualCausesAreToldOnceAndWithoutTheNodesOwnAddress(t *testing.T) {
-	for want, faults := range map[string][]Fault{
+	for want, texts := range map[string][][2]string{
 		"": nil,
 		"a:1, c:1: connection refused; b:1: timed out": {
 			{"a:1", "dial tcp a:1: connect: connection refused"},
@@ -32,6 +33,10 @@ func TestEqualCausesAreToldOnceAndWithoutTheNodesOwnAddress(t *testing.T) {
 		"a:1: dial tcp 10.0.0.1:1: connect: no route": {{"a:1", "dial tcp 10.0.0.1:1: connect: no route"}},
 		"a:1: dial tcp: lookup a: no such host":       {{"a:1", "dial tcp: lookup a: no such host"}},
 	} {
-		require.Equal(t, want, TellFaults(faults))
+		var faults Faults
+		for _, text := range texts {
+			faults = append(faults, Fault{text[0], errors.New(text[1])})
+		}
+		require.EqualError(t, faults, want)
 	}
 }

@@ -9,19 +9,21 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 func TestRedactOmitsAnAddressOnlyIfItMayIncludeALogin(t *testing.T) {
 	for text, omits := range map[string]bool{
-		"dial tcp: lookup tcp/secret@host: unknown port":                        true,
-		"dial tcp: lookup tcp/6379,password=secret: unknown port":               true,
-		"dial tcp: lookup secret@host: no such host":                            true,
-		"dial unix /run/redis.sock?password=secret: connect: no such file":      true,
-		"cannot reach rediss://:secret@host":                                    true,
-		"dial unix /run/redis@1.sock: connect: no such file":                    false,
-		"dial tcp: lookup a: no such host; b: " + GiveSentinelPassword:          false,
-		"dial tcp 127.0.0.1:1: connect: connection refused; b: " + GivePassword: false,
-		"a hook refuses lock:ann@example.com":                                   false,
+		"dial tcp: lookup tcp/secret@host: unknown port":                                       true,
+		"dial tcp: lookup tcp/6379,password=secret: unknown port":                              true,
+		"dial tcp: lookup secret@host: no such host":                                           true,
+		"dial unix /run/redis.sock?password=secret: connect: no such file":                     true,
+		"cannot reach rediss://:secret@host":                                                   true,
+		"dial unix /run/redis@1.sock: connect: no such file":                                   false,
+		"dial tcp: lookup a: no such host; b: " + phrase.GiveSentinelPassword.Error():          false,
+		"dial tcp 127.0.0.1:1: connect: connection refused; b: " + phrase.GivePassword.Error(): false,
+		"a hook refuses lock:ann@example.com":                                                  false,
 	} {
 		err := errors.New(text)
 		require.Equal(t, omits, Redact(err) != err, text)
@@ -33,14 +35,14 @@ func TestRedactOmitsAnAddressOnlyIfItMayIncludeALogin(t *testing.T) {
 func TestExplainSaysOnceHowToTrustACertificate(t *testing.T) {
 	cause := fmt.Errorf("tls: failed to verify certificate: %w", x509.UnknownAuthorityError{})
 	err := Explain(Explain(cause))
-	require.EqualError(t, err, cause.Error()+" ("+TrustCertificate+")")
+	require.EqualError(t, err, cause.Error()+" ("+phrase.TrustCertificate.Error()+")")
 	require.NotContains(t, err.Error(), "skip_verify")
 	require.Equal(t, "tls", Cause(err))
 }
 
 func TestAnExpiredClientCertificateIsExplainedInBothWordings(t *testing.T) {
 	for _, text := range []string{"remote error: tls: expired certificate", "tls: expired certificate"} {
-		require.ErrorContains(t, Explain(errors.New(text)), ReloadCertificate)
+		require.ErrorContains(t, Explain(errors.New(text)), phrase.ReloadCertificate.Error())
 	}
 }
 

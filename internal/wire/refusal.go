@@ -19,7 +19,7 @@ var (
 
 	// keyCause matches the errors that depend on the key of a command.
 	keyCause = regexp.MustCompile(
-		`^(WRONGTYPE|CROSSSLOT|CLUSTERDOWN the primary of slot|TRYAGAIN|FENCEFULL)\b|permissions to access|can't access`)
+		`^(WRONGTYPE|CROSSSLOT|` + PrimaryDown + `|TRYAGAIN|FENCEFULL)\b|permissions to access|can't access`)
 
 	// aclCause matches the refusals of an ACL, also where a Cluster that poses as one server quotes them.
 	aclCause = regexp.MustCompile(`(?i)\bNOPERM\b|ACL failure in script|the user executing the script can't`)

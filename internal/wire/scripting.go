@@ -3,6 +3,8 @@ package wire
 import (
 	"fmt"
 	"regexp"
+
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 // Scripting is the way in which a server gets its scripts.
@@ -46,7 +48,7 @@ func ScriptingOf(load, trial error, eval func() error) (Scripting, error) {
 			"allow EVAL and EVALSHA", err)
 	default:
 		return 0, unfit("knows no scripts, so no lock could be released there; "+
-			"if it is a Sentinel, write redis+sentinel://host:port?master_name=NAME, or give a failover client to New", err)
+			"if it is a Sentinel, write redis+sentinel://host:port?master_name=NAME"+phrase.OrFailoverClient.Error(), err)
 	}
 }
 

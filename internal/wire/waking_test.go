@@ -21,5 +21,5 @@ func TestWakingProbeBlamesRightsOnlyForADenial(t *testing.T) {
 	} {
 		require.Equal(t, isDenial, strings.Contains(ReadWakingProbe(reply).Error(), "scripts need"), reply)
 	}
-	require.ErrorContains(t, ReadWakingProbe("ZADD: OOM command not allowed"), MakeRoom)
+	require.ErrorContains(t, ReadWakingProbe("ZADD: OOM command not allowed"), MakeRoom().Error())
 }

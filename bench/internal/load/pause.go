@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/settings"
 	"github.com/redlock-go/redlock/bench/internal/units"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
@@ -72,10 +71,10 @@ func explainPause(err error, nodes []redlock.NodeStats, s settings.Settings) err
 	if !ok || !errors.Is(err, redlock.ErrNoQuorum) || errors.Is(err, context.Canceled) {
 		return err
 	}
-	var young []wire.Fault
+	var young wire.Faults
 	for _, n := range failed.Nodes {
 		if _, isYoung := errors.AsType[nodeset.WithheldError](n.Err); isYoung {
-			young = append(young, wire.Fault{Node: n.Node, Cause: result.Words(n.Err.Error())})
+			young = append(young, wire.Fault{Node: n.Node, Err: n.Err})
 		}
 	}
 	up := slices.DeleteFunc(nodes, func(n redlock.NodeStats) bool { return !n.Up })
@@ -87,5 +86,5 @@ func explainPause(err error, nodes []redlock.NodeStats, s settings.Settings) err
 		limit, cure = "the max-ttl of "+units.Short(s.Config.MaxTTL), "lower max-ttl"
 	}
 	return fmt.Errorf("%w, because no node votes before it has run for %s: %s; run bench again then, or %s",
-		errTooYoung, limit, wire.TellFaults(young), cure)
+		errTooYoung, limit, young, cure)
 }

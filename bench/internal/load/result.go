@@ -68,7 +68,7 @@ func (l *Load) addRefusals(nodes []result.Node, timeout time.Duration) {
 	for i, n := range nodes {
 		isTooFar := n.Usual.P50 >= units.Micros(int64(timeout)) && l.nodes[i].Cause() == "timeout"
 		if err := l.nodes[i].Err; err != nil && n.Ping.Count > 0 && n.Failures == 0 && !isTooFar {
-			nodes[i].Refuses = result.Words(err.Error())
+			nodes[i].Refuses = err.Error()
 		}
 	}
 }

@@ -76,7 +76,7 @@ func (v *votes) onWithheld(name, key string, reason error) {
 	}
 	s := v.serverOf(node, key)
 	w := v.withheld[s]
-	w.Reason = result.Words(reason.Error())
+	w.Reason = reason.Error()
 	if strings.Contains(key, trialInfix) {
 		w.AtEnd = true
 	} else {
@@ -157,7 +157,7 @@ func (v *votes) noteRefusals(key string, stats []redlock.NodeStats) {
 	defer v.mu.Unlock()
 	for node, n := range stats {
 		if cause := n.Cause(); cause != "" && cause != "timeout" && cause != "unreachable" { // the pings tell of those
-			v.refusals[v.serverOf(node, v.prefix+key)] = result.Words(n.Err.Error())
+			v.refusals[v.serverOf(node, v.prefix+key)] = n.Err.Error()
 		}
 	}
 }
@@ -168,7 +168,7 @@ func (v *votes) noteShardErrors(key string, outcomes []redlock.NodeError) {
 	defer v.mu.Unlock()
 	for node, outcome := range outcomes {
 		if len(v.layout[node].Primaries) > 0 && wire.IsAboutKey(outcome.Err) {
-			v.refusals[v.serverOf(node, v.prefix+key)] = result.Words(outcome.Err.Error())
+			v.refusals[v.serverOf(node, v.prefix+key)] = outcome.Err.Error()
 		}
 	}
 }

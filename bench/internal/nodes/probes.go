@@ -52,13 +52,13 @@ func StartProbes(nodes *Set, layout Layout, from time.Time, duration time.Durati
 	for i := range nodes.URLs {
 		if err != nil {
 			failed := &probe{pings: newPings(duration, hangs)}
-			failed.lastError = result.Words(err.Error())
+			failed.lastError = err.Error()
 			probes = append(probes, failed)
 			continue
 		}
 		known := describe(nodes, i, all[i])
 		if why := layout[i].err; why != nil {
-			known.Unlisted = result.Words(why.Error())
+			known.Unlisted = why.Error()
 		}
 		node := start(known, func() connection { return clientConnection{all[i].NewClient()} })
 		for _, p := range layout[i].Primaries {
@@ -160,7 +160,7 @@ func (p *probe) ping(ctx context.Context, client connection, from time.Time, not
 	case err == nil:
 		note(begun, took)
 	case ctx.Err() == nil:
-		p.failed(begun, took, result.Words(wire.Redact(err).Error()))
+		p.failed(begun, took, wire.Redact(err).Error())
 	default:
 		p.cutShort(begun, took)
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/config"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -104,28 +103,13 @@ type Recorder struct {
 	_     [64]byte     // keeps the next caller's counter off this cache line
 }
 
-// inOurWords names settings in the place of the library's options. It keeps passwords off the command line, where other
-// users of the machine can read them.
-var inOurWords = config.NewWording(append([]string{
-	wire.GivePassword, "set REDLOCK_PASSWORD",
-	"WithNodeTimeout", "-node-timeout", "redlock.Wait", "-wait", "MinHold", "a minimum hold",
-	"WithMaxTTL", "the config file's max-ttl", "WithKeyPrefix", "the config file's prefix",
-	"redlock.WithRestartGuard(redlock.GuardOff)", "restart-guard: off in the config file",
-	"GuardBrief", "restart-guard: brief in the config file",
-}, config.LibraryAdvice...)...)
-
-// Words says a message of the library with this tool's advice.
-func Words(message string) string { return inOurWords.Of(message) }
-
-// Explain returns the class of a failure, and its message with this tool's advice.
-func Explain(err error) (class, message string) {
-	return classify(err).String(), Words(err.Error())
-}
+// ClassOf names the class of a failure.
+func ClassOf(err error) string { return classify(err).String() }
 
 // failures are those of one operation and class.
 type failures struct {
 	Latencies *hdrhistogram.Histogram
-	example   string
+	example   error
 	timedOut  int64
 }
 
@@ -148,7 +132,7 @@ func (r *Recorder) Note(o Operation, latency time.Duration, err error) {
 	}
 	f := &r.Failures[o][classify(err)]
 	if *f == nil {
-		*f = &failures{Latencies: NewHistogram(), example: Words(err.Error())}
+		*f = &failures{Latencies: NewHistogram(), example: err}
 	}
 	Record((*f).Latencies, latency)
 	if isTimeout(err) {

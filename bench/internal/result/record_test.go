@@ -34,7 +34,7 @@ func TestFailuresAreKeptApartFromSuccesses(t *testing.T) {
 	require.EqualValues(t, 1, r.Successes[Acquire].TotalCount())
 	require.InDelta(t, 1000, LatenciesOf(r.Successes[Acquire]).Max, 10)
 	require.EqualValues(t, 2, r.Failures[Acquire][held].Latencies.TotalCount())
-	require.Equal(t, redlock.ErrHeld.Error(), r.Failures[Acquire][held].example, "the first one")
+	require.Equal(t, redlock.ErrHeld, r.Failures[Acquire][held].example, "the first one")
 	require.EqualValues(t, 1, r.Failures[Renew][lost].Latencies.TotalCount(), "beyond the longest latency still counts")
 	require.Nil(t, r.Failures[Acquire][noQuorum])
 }
@@ -56,6 +56,6 @@ func TestCallersAreMergedWithoutLoss(t *testing.T) {
 	require.InEpsilon(t, 297, got.P99, 0.01)
 	require.InEpsilon(t, 300, got.Max, 0.01)
 	require.EqualValues(t, 3, total.Failures[Release][noQuorum].Latencies.TotalCount())
-	require.Contains(t, total.Failures[Release][noQuorum].example, "caller 0")
+	require.ErrorContains(t, total.Failures[Release][noQuorum].example, "caller 0")
 	require.EqualValues(t, 15, total.Locks.Load())
 }

@@ -127,6 +127,7 @@ type Failed struct {
 	Class     string `json:"class"` // "held", "no quorum", "lost", "cancelled", "not started" or "other"
 	Latencies
 	Example  string `json:"example"`   // the message of one of them
+	Err      error  `json:"-"`         // that failure, unless the result was read from a file
 	TimedOut int64  `json:"timed_out"` // how many failed because a node did not answer in time
 }
 
@@ -245,7 +246,7 @@ func (r *Result) AddOperations(total *Recorder, window, measured time.Duration) 
 			if f != nil {
 				r.Failures = append(r.Failures, Failed{
 					Operation: o.String(), Class: errorClass(c).String(),
-					Latencies: LatenciesOf(f.Latencies), Example: f.example, TimedOut: f.timedOut,
+					Latencies: LatenciesOf(f.Latencies), Example: f.example.Error(), Err: f.example, TimedOut: f.timedOut,
 				})
 			}
 		}
@@ -277,14 +278,14 @@ func (r *Result) LackedQuorum() bool {
 }
 
 // FirstFailure is the message of a failed acquire, from the most frequent class.
-func (r *Result) FirstFailure() string {
+func (r *Result) FirstFailure() Failed {
 	var most Failed
 	for _, f := range r.Failures {
 		if f.Operation == Acquire.String() && f.Count > most.Count {
 			most = f
 		}
 	}
-	return most.Example
+	return most
 }
 
 // Answering is the number of nodes with an answer to a ping.

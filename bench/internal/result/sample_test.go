@@ -25,7 +25,7 @@ func TestMostFrequentAcquireFailureSpeaksForTheRun(t *testing.T) {
 	r.Failures = append(r.Failures,
 		result.Failed{Operation: "acquire", Class: "no quorum", Latencies: result.Latencies{Count: 9}, Example: "many"},
 		result.Failed{Operation: "renew", Class: "lost", Latencies: result.Latencies{Count: 99}, Example: "not an acquire"})
-	require.Equal(t, "many", r.FirstFailure())
+	require.Equal(t, "many", r.FirstFailure().Example)
 	require.Equal(t, 4, r.Answering())
 }
 

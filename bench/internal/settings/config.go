@@ -3,7 +3,6 @@ package settings
 import (
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 
 	"github.com/redlock-go/redlock/bench/internal/units"
@@ -15,7 +14,7 @@ import (
 func (s *Settings) takeConfig(file string, list *string) (err error) {
 	from := config.Sources{
 		File: file, KeepFileNodes: true, Getenv: os.Getenv,
-		Warn: func(text string) { s.Notices = append(s.Notices, "warning: "+WithoutFlags(text)) },
+		Warn: func(text string) { s.Notices = append(s.Notices, "warning: "+text) },
 	}
 	from.Flags.NodeTimeout = s.Config.NodeTimeout
 	if list != nil {
@@ -56,14 +55,4 @@ func (s *Settings) noteUnusedVariables() {
 			return
 		}
 	}
-}
-
-var (
-	flagAsAlternative = regexp.MustCompile(`, or use --[a-z-]+$`)
-	flagOfSetting     = regexp.MustCompile(`(^| )--(tls|cacert|cert|key|sni)\b`)
-)
-
-// WithoutFlags rewords a text of package config, which names flags that only the command redlock has.
-func WithoutFlags(text string) string {
-	return flagOfSetting.ReplaceAllString(flagAsAlternative.ReplaceAllString(text, ""), "${1}the config file's $2")
 }

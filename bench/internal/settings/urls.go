@@ -1,6 +1,8 @@
 package settings
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"net/url"
 	"strings"
@@ -26,8 +28,7 @@ func parseNodes(text string) ([]string, error) {
 		}
 		addr, err := nodes.AddrOf(node)
 		if err != nil {
-			return nil, fmt.Errorf("-nodes: number %d: %s", i+1,
-				strings.TrimPrefix(err.Error(), "redlock: urls[0]: "))
+			return nil, fmt.Errorf("-nodes: number %d: %w", i+1, cmp.Or(errors.Unwrap(err), err)) // without its position in a list of one
 		}
 		if n := first[addr]; n > 0 {
 			return nil, fmt.Errorf("-nodes: numbers %d and %d are both %s; accepted: distinct nodes", n, i+1, addr)

@@ -28,7 +28,7 @@ func pageHeadline(r *result.Result) []string {
 		}
 	}
 	acquires := "acquires"
-	if r.FirstFailure() != "" {
+	if r.FirstFailure().Example != "" {
 		acquires = "granted acquires"
 	}
 	return []string{
@@ -93,8 +93,8 @@ func pageBanner(r *result.Result) string {
 	case r.Partial:
 		return fmt.Sprintf("Partial: interrupted after %s of %s. The figures are of that part alone.",
 			units.Time(r.MeasuredMs), units.Time(r.Inputs.DurationMs))
-	case r.Locks() == 0 && r.FirstFailure() != "":
-		return "No lock was taken: " + r.FirstFailure()
+	case r.Locks() == 0 && r.FirstFailure().Example != "":
+		return "No lock was taken: " + r.FirstFailure().Example
 	case r.Locks() == 0:
 		return "No lock was taken."
 	case r.IsBusy():

@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"math"
 	"strconv"
-	"strings"
 	"time"
+
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 // Latency shows microseconds, not negative, with three digits and a unit.
@@ -98,16 +99,7 @@ func Percent(share float64) string {
 }
 
 // Short leaves out the zeros at the end: 24h, not 24h0m0s.
-func Short(d time.Duration) string {
-	text := d.String()
-	if strings.HasSuffix(text, "m0s") {
-		text = strings.TrimSuffix(text, "0s")
-	}
-	if strings.HasSuffix(text, "h0m") {
-		text = strings.TrimSuffix(text, "0m")
-	}
-	return text
-}
+func Short(d time.Duration) string { return phrase.Short(d) }
 
 // Micros turns nanoseconds into microseconds with one decimal.
 func Micros(nanos int64) float64 { return Tenths(float64(nanos) / 1e3) }

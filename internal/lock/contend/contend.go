@@ -2,6 +2,7 @@ package contend
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -11,7 +12,7 @@ import (
 	"github.com/redlock-go/redlock/internal/lock/waiting"
 )
 
-// Advisers creates the [Waiter], [Tie] and [Attempt] values of one Locker. Its fields never change.
+// Advisers creates the [Waiter], [Tie] and [Attempt] values of one Locker. Its exported fields never change.
 type Advisers struct {
 	Nodes  *nodeset.Set
 	Lines  *waiting.Lines
@@ -19,6 +20,9 @@ type Advisers struct {
 
 	// MaxLinger limits how long an acquire waits for rivals to roll back their attempts; see [Advisers.lingerFor].
 	MaxLinger time.Duration
+
+	Pauses  Pauses
+	waiting atomic.Int64
 }
 
 // Request describes the lock that a call wants.
@@ -28,6 +32,11 @@ type Request struct {
 	Permits       int
 	Shared        bool
 	Outer         Holder // if this reader runs inside another reader of the key, that reader; otherwise nil
+
+	// These limit the wait for a pause (pause.go).
+	IsJob            bool          // the call starts a scheduled job
+	HoldFollowsPause bool          // the call's MinHold begins after that wait
+	Spent            time.Duration // what its caller has used of [longestPause] before the call
 }
 
 // Holder is the reader in which a call is nested: a lock, or a ctx if it is in another process. Err is nil while it holds the key.

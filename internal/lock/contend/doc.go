@@ -6,7 +6,7 @@
 //	Tie      plans the attempts after rivals have split the votes (tie.go)
 //	Attempt  plans the rounds of a waiter (gate.go), a permit (search.go) or a reader (reader.go)
 //
-// A plain first attempt needs no adviser.
+// A plain first attempt needs no adviser. If nodes are too young to vote, any attempt may wait for them (pause.go).
 //
 // # Why an audit may skip this package
 //

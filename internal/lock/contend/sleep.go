@@ -21,7 +21,7 @@ import (
 // Close ends the wait first.
 func (w *Waiter) queue(last *lease.Failure) (seated bool) {
 	w.state = queued
-	w.Report(last)
+	w.report(last)
 	w.listenAt(lease.NoGate)
 	w.announce(0, lease.NoGate)
 	timer := time.NewTimer(w.pace.Rest(w.now()))
@@ -31,7 +31,7 @@ func (w *Waiter) queue(last *lease.Failure) (seated bool) {
 		case <-w.caller.Seated:
 			return true
 		case <-w.nextReport():
-			w.Report(last)
+			w.report(last)
 			continue
 		case <-timer.C:
 			if w.postpone() {
@@ -66,7 +66,7 @@ func (w *Waiter) sleepOrFollow(failure *lease.Failure) bool {
 	if delay > 0 {
 		w.advisers.Lines.Keep(&w.caller)
 		w.announce(delay, w.gate)
-		w.Report(failure)
+		w.report(failure)
 	}
 	woken := delay > 0 && w.sleep(delay, failure)
 	if w.ended() != nil {
@@ -78,16 +78,11 @@ func (w *Waiter) sleepOrFollow(failure *lease.Failure) bool {
 // postpone starts the caller's wait limit only after a pause in voting that the call waits for. It reports whether the wait now
 // ends later than before.
 func (w *Waiter) postpone() bool {
-	return w.pace.CountFrom(clock.Later(w.advisers.Nodes.Guard.Opens(w.request.Request, w.now()), w.events.PauseEnd()))
+	return w.pace.CountFrom(clock.Later(w.advisers.Nodes.Guard.Opens(w.request.Request, w.now()), w.pauseEnd()))
 }
 
-// Pause tells Trace that the attempt under way waits until end, because the nodes are too young to vote.
-func (w *Waiter) Pause(end clock.Instant) {
-	w.announce(max(time.Nanosecond, end.Left(w.now())), lease.NoGate)
-}
-
-// Patience returns how much longer the call may wait.
-func (w *Waiter) Patience() time.Duration { return w.pace.Left(w.now()) }
+// pauseEnd returns when young nodes get, or got, the votes for which the call waits beyond its limit. It is zero if there are none.
+func (w *Waiter) pauseEnd() clock.Instant { return w.advisers.awaitedEnd(w.ctx, w.request, w.call) }
 
 // jitter returns a random number in [0, 1), which keeps waiters from asking in step.
 func (w *Waiter) jitter() float64 { return w.advisers.Nodes.Chance.Float64(w.request.Owner) }
@@ -113,7 +108,7 @@ func (w *Waiter) follow(f *lease.Failure) bool {
 	}
 	w.state = following
 	w.announce(0, w.gate)
-	w.Report(f)
+	w.report(f)
 	rest := w.pace.Rest(w.now())
 	return rest > 0 && w.sleep(rest, f)
 }
@@ -201,7 +196,7 @@ func (w *Waiter) sleep(d time.Duration, last *lease.Failure) (woken bool) {
 		case <-signal:
 		case <-due:
 		case <-w.nextReport():
-			w.Report(last)
+			w.report(last)
 		case <-timer.C:
 			return false
 		case <-w.ctx.Done():
@@ -217,6 +212,7 @@ func (w *Waiter) announce(d time.Duration, gate int) {
 	if gate != lease.NoGate {
 		name = w.advisers.Nodes.Node(gate).Name
 	}
+	w.advisers.beginWait(w.call)
 	w.events.Waiting(w.attempts, d, name)
 }
 
@@ -236,9 +232,9 @@ func (w *Waiter) nextReport() <-chan time.Time {
 	return time.After(reportPeriod)
 }
 
-// Report calls OnWait with the reason for waiting: the first time, and whenever the reason changes between a held key and
+// report calls OnWait with the reason for waiting: the first time, and whenever the reason changes between a held key and
 // an outage of the nodes. During an outage it also calls OnWait once every outageReportPeriod.
-func (w *Waiter) Report(failure *lease.Failure) {
+func (w *Waiter) report(failure *lease.Failure) {
 	if !w.reports {
 		return
 	}
@@ -254,7 +250,7 @@ func (w *Waiter) Report(failure *lease.Failure) {
 		return
 	}
 	w.reported, w.reportedAt = failure, now
-	w.events.Report(failure)
+	w.events.Report(failure, !w.pauseEnd().Over(now))
 }
 
 // outage returns a failure if too few nodes could vote now, and otherwise nil. A refusal by the gate says nothing about

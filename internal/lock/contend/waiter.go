@@ -63,6 +63,7 @@ type Waiter struct {
 	advisers *Advisers
 	ctx      context.Context
 	request  Request
+	call     *Call
 	events   Events
 	caller   waiting.Caller
 	pace     waiting.Pace
@@ -92,23 +93,21 @@ type Events interface {
 	Waiting(attempts int, delay time.Duration, gate string)
 
 	// Report is called with the reason for waiting, but only if the reports argument of [Advisers.NewWaiter] was true.
-	Report(reason *lease.Failure)
-
-	// PauseEnd returns when young nodes get, or got, the votes for which the call waits beyond its limit. It is zero if there are none.
-	PauseEnd() clock.Instant
+	// waitsOutPause is true if the call waits for the end of a pause, whatever its own limit.
+	Report(reason *lease.Failure, waitsOutPause bool)
 }
 
 // NewWaiter returns the Waiter for a call that waits. pace sets its delays and its wait limit, and keys include the prefix.
 // The call must end with [Waiter.Won], or with a failure from [Waiter.Next].
 func (a *Advisers) NewWaiter(
-	ctx context.Context, q Request, keys []string, pace waiting.Pace, events Events, reports bool,
+	ctx context.Context, q Request, call *Call, keys []string, pace waiting.Pace, events Events, reports bool,
 ) Waiter {
 	caller := waiting.NewCaller(keys, q.Permits)
 	if q.Shared {
 		caller = waiting.NewReader(keys[0], q.Outer != nil)
 	}
 	return Waiter{
-		advisers: a, ctx: ctx, request: q, caller: caller, pace: pace, events: events, reports: reports,
+		advisers: a, ctx: ctx, request: q, call: call, caller: caller, pace: pace, events: events, reports: reports,
 		gate: lease.NoGate, trustsGate: true,
 	}
 }

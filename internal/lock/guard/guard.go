@@ -11,11 +11,12 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/transport/eviction"
 	"github.com/redlock-go/redlock/internal/transport/slotdate"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // These are the reasons to withhold a vote that only the server can end.
 var (
-	ErrLoading = errors.New("it is still loading its data, and has no vote before it has finished")
+	ErrLoading = fmt.Errorf("it is still %w, and has no vote before it has finished", wire.ErrLoading)
 	ErrSilent  = errors.New("it told its run_id before and does not any more (INFO), so it may have restarted: " +
 		"its votes count when it tells it again")
 )

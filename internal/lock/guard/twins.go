@@ -3,6 +3,8 @@ package guard
 import (
 	"fmt"
 	"slices"
+
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // pair finds the second names of servers, after news of one node. The name that was met first keeps
@@ -21,7 +23,7 @@ func pair(nodes []Identity, news int) {
 // SameServer returns an error if a node is a second name of a server. It has no vote of any kind.
 func (g *Guard) SameServer(node int) error {
 	if twin := g.Identity(node).twin; twin > 0 {
-		return fmt.Errorf("the same server as %s, so one of them votes: give the address of another server", g.names[twin-1])
+		return fmt.Errorf("%w as %s, so one of them votes: give the address of another server", wire.ErrDuplicate, g.names[twin-1])
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
 
@@ -38,7 +39,7 @@ func (l *Lease) whyExpired(now clock.Instant) string {
 	missedRenewal := l.renewal.isPlanned() && now.Since(l.renewal.next) > l.ttl/3
 	switch {
 	case l.maxHold > 0 && l.maxHoldEnd().Since(l.until) <= slack:
-		return fmt.Sprintf("its MaxHold of %v is over", l.maxHold)
+		return fmt.Sprintf("its %v of %v is over", phrase.MaxHold, phrase.Duration(l.maxHold))
 	case missedRenewal || now.Since(l.until) > longStall:
 		return ranOut + " while this process was paused or overloaded"
 	case l.renewal.err != nil || l.renewal.running: // the nodes have not confirmed a renewal

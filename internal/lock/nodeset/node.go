@@ -9,6 +9,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/transport/node"
@@ -158,7 +159,7 @@ func denialIn(err error) error {
 	case wire.DeniesCommand(err):
 		return fmt.Errorf(fact+"add %s to the rights of its user: %w", wire.RightToIdentify(err), err)
 	case wire.LacksInfo(err):
-		return fmt.Errorf(fact+"enable INFO on the server or proxy, or use GuardOff for locks that only save work: %w", err)
+		return fmt.Errorf(fact+"enable INFO on the server or proxy, or use %v for locks that only save work: %w", phrase.GuardOff, err)
 	}
 	return nil
 }

@@ -44,9 +44,9 @@ func TestDurationsForPeopleHaveAboutThreeDigits(t *testing.T) {
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		d := time.Duration(rapid.Int64Range(0, math.MaxInt64-int64(time.Hour)).Draw(t, "d"))
-		got := clock.Rounded(d)
+		got := time.Duration(clock.Rounded(d))
 		require.LessOrEqual(t, (got - d).Abs(), d/200+1, "%v for %v", got, d)
-		require.Equal(t, got, clock.Rounded(got), "rounded twice")
+		require.EqualValues(t, got, clock.Rounded(got), "rounded twice")
 	})
 }
 

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"testing"
 	"time"
@@ -80,7 +81,8 @@ func firstError(t *testing.T, client redis.UniversalClient) error {
 	require.NoError(t, err)
 	defer func() { _ = l.Close() }()
 	_, err = l.TryAcquire(t.Context(), "orders", time.Minute)
-	require.Equal(t, "timeout", wire.Cause(err), err)
+	refusal, _ := errors.AsType[*redlock.QuorumError](err)
+	require.Equal(t, "timeout", wire.Cause(refusal.Nodes[0].Err), err)
 	return err
 }
 

@@ -37,6 +37,11 @@ func clusterClients(cluster *redistest.Cluster) map[string]newClient {
 			client.SetCommandInfoResolver(client.NewDynamicResolver())
 			return client
 		},
+		"wrapped resolver": func() redis.UniversalClient {
+			client := redis.NewClusterClient(cluster.Options())
+			client.SetCommandInfoResolver(client.NewDynamicResolver())
+			return struct{ redis.UniversalClient }{client}
+		},
 		"wrapper": func() redis.UniversalClient {
 			return struct{ redis.UniversalClient }{redis.NewClusterClient(cluster.Options())}
 		},
@@ -89,27 +94,11 @@ func TestClusterRefusesKeysOfDifferentSlotsAndNamesTheRemedy(t *testing.T) {
 	}
 }
 
-func TestClusterClientWithADynamicResolverNamesTheRemedyIfItIsWrapped(t *testing.T) {
-	t.Parallel()
-	cluster := redistest.ClusterForTest(t)
-	needs(t, cluster.Primary(0), 7, 0, "request policies for a resolver")
-	client := clusterClients(cluster)["dynamic resolver"].connect(t)
-	const remedy = "pass the ClusterClient itself, or a separate client without that resolver"
-
-	wrapped := overClients(t, []redis.UniversalClient{struct{ redis.UniversalClient }{client}})
-	_, err := wrapped.TryAcquire(t.Context(), unused("job"), ampleTTL)
-	require.ErrorIs(t, err, redlock.ErrNoQuorum)
-	require.ErrorContains(t, err, remedy)
-	require.ErrorContains(t, wrapped.Ping(t.Context()), remedy)
-
-	take(t, overClients(t, []redis.UniversalClient{client}), unused("job"))
-}
-
 // forEachPrimary upsets each primary in a Cluster of its own, and checks what the guard does.
 func forEachPrimary(t *testing.T, failover bool, happen func(cluster *redistest.Cluster, i int)) {
 	kinds := [redistest.Primaries][]string{
 		{"ClusterClient", "ReadOnly", "dynamic resolver"},
-		{"ClusterClient", "RouteRandomly"},
+		{"ClusterClient", "RouteRandomly", "wrapped resolver"},
 		{"ClusterClient", "RouteByLatency", "wrapper"},
 	}
 	for i, names := range kinds {

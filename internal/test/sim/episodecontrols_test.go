@@ -110,14 +110,14 @@ var episodeControls = []control{
 		"if (s.Brief || !s.Strict && n.Runs == 1) && !n.loading {",
 	}}},
 	{name: "a new Locker does not wait", rule: FreeIsGranted, episode: "first start", mutations: []mutation{{
-		"pause.go",
-		"return q.rank <= mostPausing",
+		"internal/lock/contend/pause.go",
+		"return c.rank <= mostPausing",
 		"return false",
 	}}},
 	{name: "calls wait after every restart", rule: CallsReturn, episode: "absent holder", mutations: []mutation{{
-		"pause.go",
-		"l.nodes.Now(), l.cfg.isAdapter)",
-		"l.nodes.Now(), true)",
+		"internal/lock/contend/pause.go",
+		"a.Nodes.Now(), a.Pauses.AfterRestarts)",
+		"a.Nodes.Now(), true)",
 	}}},
 	{name: "GuardBrief does not wait", rule: FreeIsGranted, episode: "brief restarts", mutations: []mutation{{
 		"attempt.go",

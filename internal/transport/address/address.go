@@ -24,6 +24,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/transport/internal/lookup"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -50,7 +51,7 @@ func Parse(urls []string, nodeTimeout time.Duration) ([]Node, error) {
 	places := make([][]string, len(urls))
 	for i, raw := range urls {
 		if strings.TrimSpace(raw) == "" {
-			return nil, fmt.Errorf("redlock: urls[%d]: the address is empty; if it comes from a variable, set that", i)
+			return nil, invalid(i, errors.New("the address is empty; if it comes from a variable, set that"))
 		}
 		if bare, _, _ := CutMark(raw); isHostAndPort(bare) {
 			raw = "redis://" + raw
@@ -66,7 +67,7 @@ func Parse(urls []string, nodeTimeout time.Duration) ([]Node, error) {
 	if err := RefusePartialTLS(urls); err != nil {
 		return nil, fmt.Errorf("redlock: urls: %w", err)
 	}
-	return nodes, checkDistinct("urls", places)
+	return nodes, checkDistinct(places, phrase.Node)
 }
 
 // AsksForTLS reports whether the name of a node has a scheme for TLS.
@@ -90,15 +91,17 @@ func RefusePartialTLS(nodes []string) error {
 func refusal(urls []string, i int, cause error) error {
 	const advice = "add the password, percent-encoded, as in redis://user:password@host"
 	if trimmed := strings.TrimSpace(urls[i]); trimmed != urls[i] && (isHostAndPort(trimmed) || isComplete(trimmed)) {
-		return fmt.Errorf("redlock: urls[%d]: the address begins or ends with a newline or a space; remove it", i)
+		return invalid(i, errors.New("the address begins or ends with a newline or a space; remove it"))
 	}
 	if strings.Contains(urls[i], ",") {
 		cause = cmp.Or(RefuseConnectionString(urls[i], advice), cause)
 	} else if err := RefuseConnectionString(strings.Join(urls, ","), advice); err != nil {
 		return fmt.Errorf("redlock: urls: %w", err)
 	}
-	return fmt.Errorf("redlock: urls[%d]: %w", i, cause)
+	return invalid(i, cause)
 }
+
+func invalid(i int, cause error) error { return fmt.Errorf("redlock: %s: %w", phrase.Node(i), cause) }
 
 // Tuned makes the options of a client fit for locks. The client tries each command and each dial
 // only once. Older servers understand its greeting.
@@ -184,22 +187,21 @@ func NamesOf(clients []redis.UniversalClient) ([]string, error) {
 			names[i], addrs[i] = Name(single.Options().Addr), []string{single.Options().Addr}
 		}
 	}
-	return names, checkDistinct("clients", addrs)
+	return names, checkDistinct(addrs, func(i int) string { return fmt.Sprintf("clients[%d]", i) })
 }
 
 // checkDistinct refuses the same host and port given twice, even with different database numbers,
 // because one server must not vote twice. addrs has those that are known of each node.
-func checkDistinct(argument string, addrs [][]string) error {
+func checkDistinct(addrs [][]string, nameOf func(i int) string) error {
 	seen := make(map[string]int)
 	for i := range addrs {
 		for _, addr := range addrs[i] {
 			addr = Canonical(addr)
 			if j, ok := seen[addr]; ok && j != i {
-				if argument == "clients" && wire.MayHoldLogin(addr) {
+				if wire.MayHoldLogin(addr) && !strings.HasPrefix(addr, "/") {
 					addr = "at the same address"
 				}
-				return fmt.Errorf("redlock: %s[%d] and %s[%d]: both are %s; each must be an independent node", argument,
-					j, argument, i, Name(addr))
+				return fmt.Errorf("redlock: %s and %s: both are %s; each must be an independent node", nameOf(j), nameOf(i), Name(addr))
 			}
 			seen[addr] = i
 		}

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 // WithTLS applies settings, the argument of redlock.WithTLS, to the nodes that use TLS. It fails if no node does.
@@ -27,7 +29,7 @@ func WithTLS(nodes []Node, settings *tls.Config) error {
 		nodes[i].hasServerName = settings.ServerName != ""
 	}
 	if !used {
-		return errors.New("redlock: WithTLS: none of the URLs is rediss:// or valkeys://")
+		return phrase.Invalid{Setting: phrase.TLS, Why: errors.New("none of the URLs is rediss:// or valkeys://")}
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/transport/slotdate"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -195,8 +196,8 @@ func refusal(addr, state, policy string) error {
 		cause = fmt.Sprintf("maxmemory-policy %.20q", policy)
 	}
 	if isLRU(policy) {
-		choice = ", or use GuardBrief for locks that only save work"
+		choice = fmt.Sprintf(", or use %v for locks that only save work", phrase.GuardBrief)
 	}
-	return fmt.Errorf("%s has no vote while it is %s, because %s can evict held locks: "+
-		"raise maxmemory, or give locks a server with noeviction%s", who, state, cause, choice)
+	return wire.Mark(fmt.Errorf("%s has no vote while it is %s, because %s can evict held locks: "+
+		"raise maxmemory, or give locks a server with noeviction%s", who, state, cause, choice), wire.ErrFull)
 }

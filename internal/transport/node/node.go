@@ -214,7 +214,7 @@ func (n *Node) Submit(c *Call, now clock.Instant) error {
 		return errRenames
 	case c.Class == Acquire && n.fault == nil: // a stale fault says that the open calls' age is stale too
 		if age := n.age(c.at); age >= n.Timeout {
-			return fmt.Errorf("no answer for %v", age.Round(time.Millisecond))
+			return wire.Mark(fmt.Errorf("no answer for %v", age.Round(time.Millisecond)), wire.ErrTimedOut)
 		}
 	}
 	n.queue.push(c)

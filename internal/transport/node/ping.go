@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -60,8 +61,8 @@ func (n *Node) pingKeys(keys []string, heed func(err error)) {
 	n.ping(newQuestion([]any{"pttl", keys[0]}, nil), func(reply wire.Value, err error) {
 		switch {
 		case strings.HasPrefix(reply.Text, "MOVED "):
-			heed(fmt.Errorf("is one server of a Cluster, and refuses the keys of the others: write %s, or give a ClusterClient to New",
-				wire.ClusterURL("")))
+			heed(fmt.Errorf("is one server of a Cluster, and refuses the keys of the others: write %s%w",
+				wire.ClusterURL(""), phrase.OrClusterClient))
 		case err != nil || len(keys) == 1:
 			heed(err)
 		default:

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -68,7 +69,7 @@ func MostPermits(keys []string, prefix string) int {
 // CheckPermits refuses a number of permits that is out of range.
 func CheckPermits(keys []string, prefix string, permits int) error {
 	if most := MostPermits(keys, prefix); permits < 1 || permits > most {
-		return fmt.Errorf("redlock: Permits: %d is outside 1 … %s", permits, Grouped(most))
+		return fmt.Errorf("redlock: %v: %d is outside 1 … %s", phrase.Permits, permits, Grouped(most))
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -141,7 +142,7 @@ func (q *acquire) needTTL(next cobra.PositionalArgs) cobra.PositionalArgs {
 		case !c.Flags().Changed("ttl"):
 			return cli.UsageError(c, "--ttl is missing")
 		case q.ttl <= 0:
-			return cli.UsageError(c, fmt.Sprintf("--ttl %v is no time for a lock", q.ttl))
+			return cli.UsageError(c, fmt.Sprintf("--ttl %v is no time for a lock", phrase.Duration(q.ttl)))
 		}
 		return next(c, args)
 	}

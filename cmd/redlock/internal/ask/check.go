@@ -56,8 +56,11 @@ func runCheck(
 	report.Findings = slices.DeleteFunc(report.Findings, func(f check.Finding) bool {
 		return slices.Contains(ignored, f.Code)
 	})
-	for i := range report.Findings {
-		report.Findings[i].Text = cli.Words(s.ExplainText(report.Findings[i].Text))
+	for _, n := range report.Nodes {
+		i := slices.IndexFunc(report.Findings, func(f check.Finding) bool { return f.Code == "unreachable" && f.Node == n.Node })
+		if hint := s.Hint(n.Err); i >= 0 && hint != "" {
+			report.Findings[i].Text += "; " + hint
+		}
 	}
 	if asJSON {
 		err = writeJSON(a.Out, reportJSON(report))

@@ -184,7 +184,7 @@ func reportJSON(r *check.Report) reportDocument {
 			j.ClockOffset = new(float64(n.ClockOffset.Microseconds()) / 1000)
 		}
 		if n.Err != nil {
-			j.Error = cli.Words(n.Err.Error())
+			j.Error = n.Err.Error()
 		}
 		d.Nodes = append(d.Nodes, j)
 	}

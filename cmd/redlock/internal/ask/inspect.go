@@ -78,9 +78,9 @@ func doubt(state *redlock.State) error {
 	}
 	for _, h := range holdings(state) {
 		if len(h.nodes)+silent > len(state.Nodes)/2 {
-			return cli.Exit(cli.ExitNoQuorum, cli.Verbatim(fmt.Errorf(
+			return cli.Exit(cli.ExitNoQuorum, fmt.Errorf(
 				"%q may be held %s: %d of %d nodes have this token, and %d did not answer",
-				state.Key, h, len(h.nodes), len(state.Nodes), silent)))
+				state.Key, h, len(h.nodes), len(state.Nodes), silent))
 		}
 	}
 	return nil

@@ -51,7 +51,7 @@ func listKeys(ctx context.Context, s cli.Settings, start string) (keys map[strin
 		go func() { listings <- listNode(ctx, n, s.Prefix, start) }()
 	}
 	keys = make(map[string]int)
-	var failed []wire.Fault
+	var failed wire.Faults
 	var enough <-chan time.Time // nil until a quorum has answered
 	for heard := 1; heard <= len(nodes); heard++ {
 		var found listing
@@ -61,7 +61,7 @@ func listKeys(ctx context.Context, s cli.Settings, start string) (keys map[strin
 			return keys, cut, nil
 		}
 		if found.err != nil {
-			failed = append(failed, wire.Fault{Node: found.node, Cause: found.err.Error()})
+			failed = append(failed, wire.Fault{Node: found.node, Err: found.err})
 			continue
 		}
 		cut = cut || found.cut
@@ -78,9 +78,9 @@ func listKeys(ctx context.Context, s cli.Settings, start string) (keys map[strin
 	return keys, cut, ctx.Err()
 }
 
-func tooFewListed(failed []wire.Fault) error {
+func tooFewListed(failed wire.Faults) error {
 	slices.SortFunc(failed, func(a, b wire.Fault) int { return strings.Compare(a.Node, b.Node) })
-	return cli.Exit(cli.ExitNoQuorum, fmt.Errorf("too few nodes listed their keys: %s", wire.TellFaults(failed)))
+	return cli.Exit(cli.ExitNoQuorum, fmt.Errorf("too few nodes listed their keys: %w", failed))
 }
 
 // listNode scans a node with a client of its own, because a scan may take far longer than the node timeout.

@@ -68,10 +68,10 @@ func countPermits(ctx context.Context, s cli.Settings, l *redlock.Locker, state 
 	if err != nil || counts.Count() >= nodes.Quorum {
 		return slices.Max(counts.Values), err
 	}
-	var failed []wire.Fault
+	var failed wire.Faults
 	for i, err := range counts.Errs {
 		if err != nil {
-			failed = append(failed, wire.Fault{Node: state.Nodes[i].Node, Cause: err.Error()})
+			failed = append(failed, wire.Fault{Node: state.Nodes[i].Node, Err: err})
 		}
 	}
 	return 0, fmt.Errorf("the holders of %q are unknown: %w", state.Key, tooFewListed(failed))

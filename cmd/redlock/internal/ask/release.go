@@ -13,6 +13,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -180,7 +181,7 @@ func (r *release) report(h holding, err error) error {
 func (r *release) nothing(state *redlock.State) error {
 	for _, n := range state.Nodes {
 		if n.Err == nil && n.TTL != 0 {
-			n.Err = errors.New("holds an empty value, not a lock; it " + wire.MayBeData)
+			n.Err = fmt.Errorf("holds an empty value, not a lock; it %w", phrase.MayBeData)
 		}
 		if n.Err != nil {
 			return cli.Exit(cli.ExitNo, fmt.Errorf("%q is not held; %s: %w", r.key, n.Node, n.Err))

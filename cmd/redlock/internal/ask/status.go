@@ -13,6 +13,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 const (
@@ -73,7 +74,7 @@ Exit status: 0, or 69 if too few nodes answered or the list ended before any loc
 		Args:              cli.NeedKeys(0, 0),
 		RunE: func(c *cobra.Command, keys []string) error {
 			if s.every < minWatch {
-				return cli.UsageError(c, fmt.Sprintf("--every %v is below %v", s.every, minWatch))
+				return cli.UsageError(c, fmt.Sprintf("--every %v is below %v", phrase.Duration(s.every), minWatch))
 			}
 			return a.WithNodes(func(ctx context.Context, nodes cli.Settings, l *redlock.Locker) error {
 				s.settings = nodes

@@ -124,7 +124,7 @@ func (v view) differs(n redlock.NodeState) bool {
 func nodeText(n redlock.NodeState) string {
 	switch {
 	case n.Err != nil:
-		return cli.PrintableLine(cli.Words(n.Err.Error()))
+		return cli.PrintableLine(n.Err.Error())
 	case n.Token == "" && n.TTL == 0:
 		return "does not have it"
 	case n.Token == wire.Readers:
@@ -214,7 +214,7 @@ func (s *status) documents(views []permits) []keyJSON {
 		k.Quorum, k.Time = len(s.settings.Nodes)/2+1, now
 		k.Waiting = p[0].waiting
 		if v.err != nil {
-			k.Error = cli.Reworded(v.err)
+			k.Error = v.err.Error()
 		} else {
 			k.Held = &state.Held
 		}
@@ -256,7 +256,7 @@ func nodeStateJSON(n redlock.NodeState) nodeJSON {
 		j.TTL = millis(n.TTL)
 	}
 	if n.Err != nil {
-		j.Error = cli.Words(n.Err.Error())
+		j.Error = n.Err.Error()
 	}
 	return j
 }

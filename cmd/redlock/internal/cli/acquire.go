@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 // Wait is the value of --wait: a time, or forever. Without it there is one attempt.
@@ -81,28 +81,17 @@ func TryAcquire(
 	}
 }
 
-// allowMore matches the end of the library's error after a wait that was too short.
-var allowMore = regexp.MustCompile(` \([^()]*allow more with redlock\.Wait\)$`)
-
 // SuggestWait adds the advice to wait to the result of [NameHolder], if waiting would help. It is not for scheduled jobs,
 // which would then run on every machine in turn.
 func SuggestWait(err error) error {
 	held, isNamed := errors.AsType[*heldError](err)
 	switch {
-	case err == nil, isNamed && held.noWait, mayBeData(err), allowMore.MatchString(err.Error()):
+	case err == nil, isNamed && held.noWait, isOfData(err), errors.Is(err, phrase.AllowMore):
 		return err
-	case IsPause(err):
+	case errors.Is(err, phrase.PauseEnds):
 		return fmt.Errorf("%w; --wait forever waits for its end", err)
 	case errors.Is(err, redlock.ErrHeld):
 		return fmt.Errorf("%w (--wait forever waits until it is free)", err)
 	}
 	return err
 }
-
-// WithoutWait takes the library's advice to wait longer out of an error's text.
-func WithoutWait(err error) error { return withoutWaitError{err} }
-
-type withoutWaitError struct{ error }
-
-func (e withoutWaitError) Error() string { return allowMore.ReplaceAllString(e.error.Error(), "") }
-func (e withoutWaitError) Unwrap() error { return e.error }

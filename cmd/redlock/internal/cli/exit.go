@@ -10,7 +10,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/config"
-	"github.com/redlock-go/redlock/internal/wire"
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 // Exit statuses, most of them from sysexits.h.
@@ -89,10 +89,13 @@ func ErrorLine(err error) string {
 	text := strings.ReplaceAll(strings.TrimSpace(Text(err)), "\n", "; ")
 	round, _ := errors.AsType[*redlock.QuorumError](err) // only this tells that an outage caused a loss
 	isOutage := errors.Is(err, redlock.ErrNoQuorum) || round != nil && errors.Is(round, redlock.ErrNoQuorum)
-	if isOutage && !mayBeData(err) && !IsPause(err) {
+	if isOutage && !isOfData(err) && !errors.Is(err, phrase.PauseEnds) {
 		text += " (redlock check says what is wrong with the nodes)"
 	}
 	return "redlock: " + PrintableLine(text)
 }
 
-func mayBeData(err error) bool { return strings.Contains(err.Error(), wire.MayBeData) }
+// isOfData reports whether a call has failed because its key has a value that no lock has stored.
+func isOfData(err error) bool {
+	return errors.Is(errors.Join(append(config.NodeErrors(err), err)...), phrase.MayBeData)
+}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/lock/jobretry"
-	"github.com/redlock-go/redlock/internal/wire"
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 // askHolder is how long the question for the holder may take.
@@ -67,7 +67,7 @@ func nameHolder(found [][]*redlock.State, reader Shared, refusal error) error {
 			return &heldError{key: key, state: "closed to new readers, because " + WritersTurn, err: refusal}
 		}
 		if o := OccupantsOf(permits); o.String() != "" {
-			return Verbatim(&heldError{key: key, state: o.withTTL() + o.age(), noWait: o.mayLast() || len(o.running) == 0, err: refusal})
+			return &heldError{key: key, state: o.withTTL() + o.age(), noWait: o.mayLast() || len(o.running) == 0, err: refusal}
 		}
 		if blocked := Blocked(permits[0]); blocked != nil && len(permits) == 1 {
 			return blocked
@@ -83,7 +83,7 @@ func Blocked(s *redlock.State) (err error) {
 	for _, n := range s.Nodes {
 		if n.Err != nil && n.TTL != 0 {
 			usable--
-			err = fmt.Errorf("%q cannot be locked: %s %w; it %s", s.Key, n.Node, n.Err, wire.MayBeData)
+			err = fmt.Errorf("%q cannot be locked: %s %w; it %w", s.Key, n.Node, n.Err, phrase.MayBeData)
 		}
 	}
 	if usable > len(s.Nodes)/2 {
@@ -99,7 +99,10 @@ type heldError struct {
 	err        error
 }
 
-func (e *heldError) Unwrap() error { return e.err }
+// Is finds what the refusal wraps, except for its advice, which this error does not tell.
+func (e *heldError) Is(target error) bool {
+	return target != phrase.AllowMore && errors.Is(e.err, target)
+}
 
 func (e *heldError) Error() string {
 	return fmt.Sprintf("%q is %s", e.key, e.state)

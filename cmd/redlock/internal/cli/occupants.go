@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -67,7 +68,7 @@ func (o Occupants) withTTL() string {
 	case len(o.running) != 1 || len(o.finished) > 0:
 		return o.String()
 	case o.running[0].TTL < 0 && o.running[0].Owner == "":
-		return o.String() + ", without an end; that " + Words(wire.MayBeData)
+		return o.String() + ", without an end; that " + phrase.MayBeData.Error()
 	case o.running[0].TTL < 0:
 		return o.String() + ", without an end"
 	case o.running[0].Owner == "" && !o.running[0].Shared:

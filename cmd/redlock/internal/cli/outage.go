@@ -10,6 +10,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 const (
@@ -24,7 +25,7 @@ func TellOutages(p *Pause, tell func(error)) (option redlock.AcquireOption, stop
 	var latest atomic.Pointer[error]
 	outage := func() error {
 		reason := latest.Load()
-		if reason == nil || !errors.Is(*reason, redlock.ErrNoQuorum) || p.IsOn() && IsPause(*reason) {
+		if reason == nil || !errors.Is(*reason, redlock.ErrNoQuorum) || p.IsOn() && errors.Is(*reason, phrase.PauseEnds) {
 			return nil
 		}
 		return *reason

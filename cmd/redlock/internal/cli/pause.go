@@ -2,12 +2,11 @@ package cli
 
 import (
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/config"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/seam"
 )
 
@@ -21,8 +20,8 @@ type Pause struct {
 func (p *Pause) Option(tell func(line string)) redlock.Option {
 	return seam.OnPause(func(left time.Duration, advice string) {
 		p.end.Store(new(time.Now().Add(left)))
-		tell(Words(fmt.Sprintf("redlock: new locks must wait %v, until Redis has run for one --ttl (or --max-ttl): it has just "+
-			"started or failed over, and may have forgotten locks that are still held%s", left.Round(time.Second), advice)))
+		tell(fmt.Sprintf("redlock: new locks must wait %v, until Redis has run for one --ttl (or --max-ttl): it has just "+
+			"started or failed over, and may have forgotten locks that are still held%s", phrase.Duration(left.Round(time.Second)), advice))
 	}).(redlock.Option)
 }
 
@@ -38,10 +37,4 @@ func (p *Pause) since(begun time.Time) time.Duration {
 		return time.Since(*end)
 	}
 	return time.Since(begun)
-}
-
-// IsPause reports whether an acquire has failed only because the nodes are too young to vote. The library tells that
-// only in words.
-func IsPause(err error) bool {
-	return err != nil && strings.Contains(config.WithoutQuoted(err.Error()), seam.PauseEnds)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 const (
@@ -148,15 +149,15 @@ func (r *run) settings(given func(flag string) bool) error {
 	case reader && r.minHold != 0:
 		return errors.New("give either --shared or --min-hold: a reader cannot keep other readers out")
 	case r.maxHold < 0 || r.maxHold != 0 && r.maxHold < minTTL:
-		return fmt.Errorf("--max-hold %v is below %v", r.maxHold, minTTL)
+		return fmt.Errorf("--max-hold %v is below %v", phrase.Duration(r.maxHold), minTTL)
 	case r.ttl < minTTL:
-		return fmt.Errorf("--ttl %v is below %v", r.ttl, minTTL)
+		return fmt.Errorf("--ttl %v is below %v", phrase.Duration(r.ttl), minTTL)
 	case r.maxHold != 0 && r.maxHold < r.ttl:
-		return fmt.Errorf("--max-hold %v is below --ttl %v", r.maxHold, r.ttl)
+		return fmt.Errorf("--max-hold %v is below --ttl %v", phrase.Duration(r.maxHold), phrase.Duration(r.ttl))
 	case r.minHold < 0:
-		return fmt.Errorf("--min-hold %v is below 0s", r.minHold)
+		return fmt.Errorf("--min-hold %v is below 0s", phrase.Duration(r.minHold))
 	case r.grace < 0 || r.grace > r.ttl/3:
-		return fmt.Errorf("--grace %v is outside 0s … %v, a third of the ttl", r.grace, round(r.ttl/3))
+		return fmt.Errorf("--grace %v is outside 0s … %v, a third of the ttl", phrase.Duration(r.grace), round(r.ttl/3))
 	}
 	for flag, status := range map[string]int{"held": r.exitHeld, "no-quorum": r.exitNoQuorum, "lost": r.exitLost} {
 		if status < 0 || status > 255 {

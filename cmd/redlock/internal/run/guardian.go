@@ -6,6 +6,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 // heldLock is the guardian's view of a lock.
@@ -184,7 +186,7 @@ func (g *guardian) failure(left time.Duration) error {
 		return err
 	}
 	if g.maxHold != 0 && !g.lock.Until().Before(g.limit) {
-		return fmt.Errorf("the lock on %q ends in %v, by --max-hold of %v", g.lock.Key(), round(left), g.maxHold)
+		return fmt.Errorf("the lock on %q ends in %v, by --max-hold of %v", g.lock.Key(), round(left), round(g.maxHold))
 	}
 	if g.paused || g.stopped.Load() {
 		return fmt.Errorf("the lock on %q ends in %v: redlock or its machine was paused, so it was not renewed",
@@ -194,4 +196,4 @@ func (g *guardian) failure(left time.Duration) error {
 		"with them)", g.lock.Key(), round(left))
 }
 
-func round(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
+func round(d time.Duration) phrase.Duration { return phrase.Duration(d.Round(time.Millisecond)) }

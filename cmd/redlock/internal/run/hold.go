@@ -39,7 +39,7 @@ func (r *run) hold(lock *redlock.Lock, signals <-chan os.Signal) error {
 	}
 	c, err := child.Start(config)
 	if err != nil {
-		return errors.Join(cli.Exit(child.NotStartedStatus(err), cli.Verbatim(r.withHint(err))), r.free(lock))
+		return errors.Join(cli.Exit(child.NotStartedStatus(err), r.withHint(err)), r.free(lock))
 	}
 	if r.detached && r.wait.Option() != nil {
 		g.ready = time.Now().Add(startupTime)

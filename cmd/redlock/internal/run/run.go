@@ -37,7 +37,7 @@ func (r *run) execute() error {
 		r.note("%s", origin)
 	}
 	if err := child.Find(r.command[0]); err != nil { // another machine may have it, so leave it the key
-		return cli.Exit(child.NotStartedStatus(err), cli.Verbatim(r.withHint(err)))
+		return cli.Exit(child.NotStartedStatus(err), r.withHint(err))
 	}
 	options := []redlock.Option{r.pause.Option(r.tellPause)}
 	if r.fence {
@@ -106,6 +106,9 @@ func (r *run) ask(ctx context.Context) (*redlock.Lock, error) {
 		return r.try(ctx)
 	}
 	options := r.options()
+	if r.exitHeld == 0 { // with a longer wait, a scheduled job would run on every machine
+		options = append(options, seam.WithoutCure.(redlock.AcquireOption))
+	}
 	if !r.verbose && !r.app.Asks { // or showWaiting tells
 		onWait, stop := cli.TellOutages(&r.pause, func(err error) { r.tell("%w", r.nodes.Explain(err)) })
 		defer stop()

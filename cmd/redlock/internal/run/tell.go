@@ -17,6 +17,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 // tell prints one line for people, while the command goes on.
@@ -55,9 +56,9 @@ func (r *run) advise(err error) error {
 	switch {
 	case r.minHold == 0 && r.exitHeld != 0:
 		return cli.SuggestWait(err)
-	case r.wait.Option() != nil:
-		return cli.WithoutWait(err)
-	case r.minHold == 0 || r.scheduled || r.retries || !cli.IsPause(err): // the library explains the end of its retries
+	case r.wait.Option() != nil, r.minHold == 0, !errors.Is(err, phrase.PauseEnds):
+		return err
+	case r.scheduled, r.retries: // the library explains the end of its retries
 		return err
 	}
 	return fmt.Errorf("%w; a job waits for that pause only within a quarter of its hold", err)

@@ -12,7 +12,7 @@ import (
 // A primary that pauses its writes answers INFO, but no script. Its INFO shows that it has kept its keys, so it must not count as
 // down. But a greeting or a pipeline serves all shards, so it must not wait for that primary's scripts.
 
-var errPaused = errors.New("TRYAGAIN the key's primary does not answer writes")
+var errPaused = errors.New(wire.PrimaryPaused + " does not answer writes")
 
 // primaryToTry returns the primary on which a greeting tries the scripts. For a new run that is the youngest, if it may still refuse
 // keys after a restart, so a Locker that meets the run while that primary pauses its writes cannot lock until the pause is over.

@@ -261,7 +261,7 @@ func (t *topology) outageOf(key string) error {
 	}
 	slot := wire.Slot(key)
 	if p := t.ownerOf(slot); p != nil && p.err != nil {
-		return fmt.Errorf("CLUSTERDOWN the primary of slot %d: %w", slot, wire.Explain(p.err))
+		return fmt.Errorf("%s %d: %w", wire.PrimaryDown, slot, wire.Explain(p.err))
 	}
 	return nil
 }

@@ -69,7 +69,7 @@ func (g *recorder) explain(err error, secret bool) error {
 	case line[0] == '-' && tellsMore(wire.Error(line[1:]), err):
 		return &wire.Unreached{Err: wire.Error(line[1:])}
 	case line[0] == tlsAlert:
-		return errors.New("not connected: the node speaks TLS, use rediss://")
+		return fmt.Errorf("not connected: %w, use rediss://", wire.ErrSpeaksTLS)
 	case !strings.Contains(kinds, line[:1]) && secret:
 		return errors.New("not connected: this is no Redis server")
 	case !strings.Contains(kinds, line[:1]):
@@ -96,14 +96,16 @@ func AdviseOnTLS(err error, speaksTLS bool, kind string) error {
 	_, alien := errors.AsType[tls.RecordHeaderError](err)
 	switch {
 	case speaksTLS && (IsTimeout(err) || alien):
-		return fmt.Errorf("%w (if the node does not speak TLS, use redis%s://)", err, kind)
+		err = fmt.Errorf("%w (if the node does not speak TLS, use redis%s://)", err, kind)
 	case IsTimeout(err): // some endpoints stay silent if they get plain text
-		return fmt.Errorf("%w (if the node speaks TLS, use rediss%s://)", err, kind)
+		err = fmt.Errorf("%w (if the node speaks TLS, use rediss%s://)", err, kind)
 	case !speaksTLS && pipeline.WasClosed(err):
-		return fmt.Errorf("%w (if the node speaks TLS, use rediss%s://; "+
+		err = fmt.Errorf("%w (if the node speaks TLS, use rediss%s://; "+
 			"if it is a proxy such as twemproxy, use the servers behind it; or it may have reached maxclients)", err, kind)
+	default:
+		return err
 	}
-	return err
+	return wire.Mark(err, wire.ErrTellsOfTLS)
 }
 
 // IsTimeout reports whether err calls itself a timeout, as a [LateError] and the errors of package net do.

@@ -10,6 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -106,7 +107,7 @@ func (g *Greeter) sentinelError(send SendFunc) error {
 		}
 	}
 	text := fmt.Sprintf("is a Sentinel: write %s+sentinel://%s?master_name=%s, with &addr=host:port for "+
-		"each further Sentinel, or give a failover client to New", scheme, addr, name)
+		"each further Sentinel%v", scheme, addr, name, phrase.OrFailoverClient)
 	return &wire.Unfit{Text: text, IsSentinel: true}
 }
 

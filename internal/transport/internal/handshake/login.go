@@ -24,7 +24,7 @@ type Login struct {
 	passwords [2]string // the latest and the one before, which the server may still be using
 }
 
-const provider = "the credentials provider"
+const provider = string(wire.ErrProvider)
 
 // begin returns the present credentials. The options take precedence as in the client library.
 func (l *Login) begin(ctx context.Context, o *redis.Options) (user, password string, err error) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"github.com/redis/go-redis/v9"
@@ -88,12 +87,6 @@ func (c *Client) RunID(ctx context.Context, client *redis.Client) (string, error
 
 // Advise takes the error of a server that was never reached. It may add a hint for a ClusterClient or a failover client.
 func (c *Client) Advise(err error) error {
-	// With go-redis's dynamic resolver, a ClusterClient keeps INFO out of its pipelines. Its clients for single servers
-	// would send INFO, but a wrapper hides those. go-redis has no type for this error.
-	if strings.Contains(err.Error(), `cannot pipeline command "info"`) {
-		return fmt.Errorf("%w; a wrapped ClusterClient with SetCommandInfoResolver cannot send INFO, which locks need, "+
-			"so pass the ClusterClient itself, or a separate client without that resolver", err)
-	}
 	if client, ok := c.sender.Client.(*redis.ClusterClient); ok && client.Options().ClusterSlots == nil {
 		if err = handshake.Late(err, c.sender.Timeout); handshake.IsTimeout(err) {
 			err = fmt.Errorf("%w; the addresses in CLUSTER SLOTS must be reachable too", err)

@@ -9,6 +9,8 @@ import (
 	"syscall"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // HookError is the error of a pipeline that comes from the application's own code, such as a circuit breaker.
@@ -61,13 +63,13 @@ func WasClosed(err error) bool {
 // on our goroutines, where the application cannot recover.
 func Rescue(culprit string, err *error) {
 	if value := recover(); value != nil {
-		*err = panicError(fmt.Sprintf("%s panicked: %v", culprit, value))
+		*err = panicError{fmt.Errorf("%w panicked: %v", wire.Fact(culprit), value)}
 	}
 }
 
-type panicError string
+type panicError struct{ error }
 
-func (e panicError) Error() string { return string(e) }
+func (e panicError) Unwrap() error { return e.error }
 
 // Safely calls f, which runs code of the application, and turns a panic into an error that names culprit.
 func Safely(culprit string, f func() error) (err error) {

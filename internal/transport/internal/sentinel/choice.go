@@ -144,7 +144,7 @@ func (s *Set) follow(addr string, began *clock.Instant) {
 		return
 	}
 	if s.primary != nil {
-		s.primary.end(&setError{fmt.Sprintf("the Sentinels have replaced the primary %s by %s", s.primary.addr, addr)})
+		s.primary.end(newSetError(fmt.Sprintf("the Sentinels have replaced the primary %s by %s", s.primary.addr, addr)))
 	}
 	_, known := s.support(addr)
 	s.primary = &term{addr: addr, began: cmp.Or(began, known.namedSince), known: known}

@@ -9,17 +9,26 @@ import (
 	"net"
 	"strings"
 
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // setError is an error that the Sentinels have caused, and not the primary. It wraps nothing, because other layers
 // would mistake a Sentinel's reply for a reply of the primary, and add the wrong advice.
-type setError struct{ text string }
+type setError struct {
+	text  string
+	facts error // sealed
+}
 
-func (e *setError) Error() string { return wire.Printable(e.text) }
+func newSetError(text string, facts ...error) error {
+	return &setError{text, wire.Sealed(errors.Join(append(facts, wire.ErrOfSet)...))}
+}
+
+func (e *setError) Error() string        { return wire.Printable(e.text) }
+func (e *setError) Is(target error) bool { return errors.Is(e.facts, target) }
 
 var (
-	errNoAnswer = errors.New("no answer in time")
+	errNoAnswer = wire.Mark(errors.New("no answer in time"), wire.ErrTimedOut)
 	errStranger = errors.New("seems to belong to another set; if it does not, add it to the URL")
 )
 
@@ -35,14 +44,14 @@ func (s *Set) Err() error {
 
 // outage returns an error that says why each configured Sentinel has failed. The caller holds s.mu.
 func (s *Set) outage() error {
-	var faults []wire.Fault
+	var faults wire.Faults
 	for i, m := range s.members {
 		if i >= len(s.given) && m.err != errStranger {
 			continue
 		}
-		faults = append(faults, wire.Fault{Node: m.addr, Cause: cmp.Or(m.err, m.explain(context.DeadlineExceeded)).Error()})
+		faults = append(faults, wire.Fault{Node: m.addr, Err: cmp.Or(m.err, m.explain(context.DeadlineExceeded))})
 	}
-	return &setError{"no Sentinel names the primary: " + wire.TellFaults(faults)}
+	return newSetError(fmt.Sprintf("%v: %v", wire.ErrNoSentinel, faults), append(faults.Errs(), wire.ErrNoSentinel)...)
 }
 
 // disagreement lists the answers of the Sentinels. The caller holds s.mu.
@@ -53,8 +62,8 @@ func (s *Set) disagreement() error {
 			answers = append(answers, m.addr+" names "+m.named)
 		}
 	}
-	return &setError{"the Sentinels disagree about the primary: " + strings.Join(answers, ", ") +
-		" (unless a failover is under way, check that they can reach each other)"}
+	return newSetError("the Sentinels disagree about the primary: " + strings.Join(answers, ", ") +
+		" (unless a failover is under way, check that they can reach each other)")
 }
 
 // Explain says whether the primary or the Sentinels are to blame for the failure of a connection.
@@ -70,15 +79,15 @@ func (s *Set) Explain(err error) error {
 	if s.primary == nil {
 		return s.outage()
 	}
-	err = fmt.Errorf("primary %s: %w", s.primary.addr, err)
-	switch text := err.Error(); {
-	case strings.Contains(text, wire.GivePassword), strings.Contains(text, wire.CheckPassword):
+	err = wire.Mark(fmt.Errorf("primary %s: %w", s.primary.addr, err), wire.ErrOfSet)
+	switch {
+	case errors.Is(err, phrase.GivePassword), errors.Is(err, phrase.CheckPassword):
 		err = fmt.Errorf("%w; in a Sentinel URL, the primary's login is &username= and &password=, with %%2B for a +", err)
-	case strings.Contains(text, "speak TLS"), strings.Contains(text, "speaks TLS"):
+	case errors.Is(err, wire.ErrSpeaksTLS), errors.Is(err, wire.ErrTellsOfTLS):
 		err = fmt.Errorf("%w; the Sentinels and the primary must agree on TLS, so compare their tls-replication", err)
 	}
 	if allFailed(s.members) {
-		err = fmt.Errorf("%w; also, %v", err, s.outage())
+		err = fmt.Errorf("%w; also, %w", err, wire.Sealed(s.outage()))
 	}
 	return err
 }
@@ -126,16 +135,16 @@ func (m *member) explainReply(err error) error {
 	case has("unknown command 'sentinel'"):
 		return errors.New("is not a Sentinel: give the port of the Sentinels, which is usually 26379")
 	case has("unknown command 'auth'"), has("no password is set"), has("without any password configured"):
-		return errors.New("takes no password: " + wire.DropSentinelPassword)
+		return fmt.Errorf("takes no password: %w", phrase.DropSentinelPassword)
 	case has("wrongpass"), has("invalid password"):
-		return errors.New("has refused the login (WRONGPASS): " + wire.CheckSentinelPassword)
+		return fmt.Errorf("has refused the login (WRONGPASS): %w", phrase.CheckSentinelPassword)
 	case has("noauth"):
-		return errors.New("wants a login (NOAUTH): " + wire.GiveSentinelPassword)
+		return fmt.Errorf("wants a login (NOAUTH): %w", phrase.GiveSentinelPassword)
 	case has("noperm"):
 		return fmt.Errorf("%v (the Sentinels' user needs +sentinel|get-master-addr-by-name, "+
 			"and +client|setname for a client_name)", m.redact(err))
 	}
-	return errors.New(wire.Explain(m.redact(err)).Error())
+	return wire.Sealed(wire.Explain(m.redact(err)))
 }
 
 // redact removes text that may quote a password from err. If the Sentinel's settings have no password, err is unchanged.

@@ -1,0 +1,104 @@
+package redlock
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/phrase"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// This file says what may help after a call has failed, or while it is blocked. Nothing here changes what a call does.
+// Package phrase has the words that differ for the tools, and package wire the advice on the error of a single node.
+
+// keyIsGone explains a lost lock. To its holder, all these causes look alike.
+const keyIsGone = "the key was deleted, evicted or released by force, or the server lost its data, or the lock was resumed elsewhere"
+
+// adviceOnFaults returns what may mend the faults of the nodes in e, or nil.
+func (l *Locker) adviceOnFaults(e *QuorumError) error {
+	isCappedByTTL := e.TTL > 0 && e.TTL/4 <= l.nodes.Timeout()
+	isTunable := !l.cfg.isAdapter && !isCappedByTTL
+	if isTunable && len(e.Nodes) == 1 && mayBeBusy(e.Nodes[0].Err) { // no other node can stand in for a busy one
+		return fmt.Errorf("if the server is only busy, raise %w", phrase.NodeTimeout)
+	}
+	return nil
+}
+
+// mayBeBusy reports whether a node's error is a timeout that its server may have caused.
+func mayBeBusy(err error) bool {
+	return wire.Cause(err) == "timeout" && !errors.Is(err, wire.ErrSlowLogin) && !wire.BlamesNameServer(err)
+}
+
+// adviceOnPause is for the error of a call that has failed only because of a pause, which lasts so much longer.
+func (l *Locker) adviceOnPause(q *request, lasts time.Duration) error {
+	_, isFirstRun := l.nodes.QuorumAt(q.forGuard(), l.nodes.Now(), false)
+	switch {
+	case l.cfg.guard != GuardAuto || lasts <= guard.Grace:
+	case isFirstRun:
+		return fmt.Errorf("%w%s", phrase.PauseEnds, l.adviceForTests())
+	case l.nodes.Len() == 1 && !l.cfg.isAdapter && q.minHold == 0: // with a shorter pause, a forgotten hold repeats its job sooner
+		return fmt.Errorf("%w; %v shortens it to 2s, but can admit a second holder while the first is paused or cut off",
+			phrase.PauseEnds, phrase.GuardBrief)
+	}
+	return phrase.PauseEnds
+}
+
+// announcePause tells the user that a pause will block a call for long.
+func (l *Locker) announcePause(left time.Duration) {
+	if l.cfg.onPause != nil {
+		l.cfg.onPause(left, l.adviceForTests())
+		return
+	}
+	// This is logged even without WithLogger, because a test that seems to hang has no other clue.
+	shieldedLogger(cmp.Or(l.cfg.logger, slog.Default())).Warn(fmt.Sprintf(
+		"redlock: new locks must wait %v, until Redis has run for a TTL: it has just started or failed over, "+
+			"and may have forgotten locks that are still held%s", clock.Rounded(left), l.adviceForTests()))
+}
+
+// adviceForTests returns a clause on how to turn the guard off. It returns "" after a restart or failover, because locks
+// may then really have been forgotten.
+func (l *Locker) adviceForTests() string {
+	switch {
+	case slices.ContainsFunc(l.nodes.All(), func(n *nodeset.Node) bool { return n.Identity().HasChanged() }):
+		return ""
+	case l.cfg.isAdapter:
+		return "; only in tests, avoid this with REDSYNC_RESTART_GUARD=off"
+	}
+	return fmt.Sprint("; only in tests, avoid this with ", phrase.SetGuardOff)
+}
+
+var errInsideReader = errors.New("this call runs inside a reader of the key, which cannot become a writer; make the outer call a writer")
+
+// explainWait adds to the error of a call that has waited in vain what may help. A longer wait is advised only if it can.
+func (c *waitingCall) explainWait(e *QuorumError, f *lease.Failure) {
+	l, q := c.locker, &c.request
+	e.waited = true
+	isHeld := errors.Is(e, ErrHeld)
+	holder := c.waiter.Holder(f)
+	start, isOwn := l.leases.HeldSince(holder)
+	deadline, hasDeadline := c.ctx.Deadline()
+	switch {
+	case q.wantsNoCure:
+	case isHeld && l.isInsideReader(c.ctx, q):
+		e.cure = errInsideReader
+	case isHeld && isOwn && start.Over(q.call.Since) && q.permits == 1:
+		e.class, e.owner = ErrHeld, fmt.Sprintf("this process, with a lock that is %v old", clock.Rounded(l.nodes.Now().Since(start)))
+		e.cure = phrase.OwnLock
+	case e.cause != nil, e.metData:
+	case e.class == ErrNoQuorum && e.lasts == 0: // a longer wait does not mend a wrong password
+	case hasDeadline && time.Until(deadline) < e.lasts: // nor does it move ctx's deadline past the pause
+	case q.minHold > 0, wire.IsReleased(holder): // a call that outwaits a hold repeats the work
+	case e.isForeign:
+		e.cure = fmt.Errorf("if it is a lock, %w", phrase.AllowMore)
+	default:
+		e.cure = phrase.AllowMore
+	}
+}

@@ -1,0 +1,5 @@
+package nodes
+
+import "github.com/redlock-go/redlock/internal/phrase"
+
+func init() { phrase.Choose(phrase.Bench) }

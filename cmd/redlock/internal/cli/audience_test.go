@@ -1,0 +1,5 @@
+package cli
+
+import "github.com/redlock-go/redlock/internal/phrase"
+
+func init() { phrase.Choose(phrase.Command) }

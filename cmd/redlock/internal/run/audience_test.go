@@ -1,0 +1,5 @@
+package run
+
+import "github.com/redlock-go/redlock/internal/phrase"
+
+func init() { phrase.Choose(phrase.Command) }

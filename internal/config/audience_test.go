@@ -1,0 +1,5 @@
+package config
+
+import "github.com/redlock-go/redlock/internal/phrase"
+
+func init() { phrase.Choose(phrase.Command) }
