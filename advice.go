@@ -19,17 +19,23 @@ import (
 // This file says what may help after a call has failed, or while it is blocked. Nothing here changes what a call does.
 // Package phrase has the words that differ for the tools, and package wire the advice on the error of a single node.
 
-// keyIsGone explains a lost lock. To its holder, all these causes look alike.
-const keyIsGone = "the key was deleted, evicted or released by force, or the server lost its data, or the lock was resumed elsewhere"
-
-// adviceOnFaults returns what may mend the faults of the nodes in e, or nil.
-func (l *Locker) adviceOnFaults(e *QuorumError) error {
-	isCappedByTTL := e.TTL > 0 && e.TTL/4 <= l.nodes.Timeout()
-	isTunable := !l.cfg.isAdapter && !isCappedByTTL
-	if isTunable && len(e.Nodes) == 1 && mayBeBusy(e.Nodes[0].Err) { // no other node can stand in for a busy one
-		return fmt.Errorf("if the server is only busy, raise %w", phrase.NodeTimeout)
+// adviceOnFaults returns what explains or may mend the faults of the nodes, in parentheses, or "".
+func (e *QuorumError) adviceOnFaults() string {
+	switch {
+	case e.advice != nil:
+		return fmt.Sprintf(" (%v)", e.advice)
+	case e.class == ErrLost && e.Op != string(lease.OpResume): // to the holder, all these causes look alike
+		return " (the key was deleted, evicted or released by force, or the server lost its data, or the lock was resumed elsewhere)"
+	case e.isTunable && mayBeBusy(e.Nodes[0].Err): // no other node can stand in for a busy one
+		return fmt.Sprintf(" (if the server is only busy, raise %v)", phrase.NodeTimeout)
 	}
-	return nil
+	return ""
+}
+
+// isTunable reports whether a failure is that of a single node, to which WithNodeTimeout would give more time.
+func (l *Locker) isTunable(f *lease.Failure) bool {
+	isCappedByTTL := f.TTL > 0 && f.TTL/4 <= l.nodes.Timeout()
+	return len(f.Reasons) == 1 && !l.cfg.isAdapter && !isCappedByTTL
 }
 
 // mayBeBusy reports whether a node's error is a timeout that its server may have caused.

@@ -117,7 +117,7 @@ type QuorumError struct {
 
 	owner  string        // of the lock that was in the way; "" if it is not known
 	lasts  time.Duration // how long the restart guard leaves no quorum
-	advice error         // on that pause, or on the faults of the nodes; may be nil
+	advice error         // on that pause; set if lasts is
 	class  error         // ErrHeld, ErrNoQuorum, ErrLost …
 	cause  error         // why the call ended before the votes decided: the ctx error, ErrClosed, …; may be nil
 
@@ -126,6 +126,7 @@ type QuorumError struct {
 	isAwaited bool     // it is given to OnWait, and the call waits out the pause whatever its own limit
 	metData   bool     // the gate has found another type under the key, or a foreign value without an expiry
 	isForeign bool     // the gate has found a value that is not a token of this library
+	isTunable bool     // see [Locker.isTunable]
 	wereDown  []string // the nodes that were down before the call began, so their errors are older than the call
 }
 
@@ -168,6 +169,7 @@ func (l *Locker) describe(keys []string, f *lease.Failure) *QuorumError {
 		Granted: f.Tally.Granted, Refused: f.Tally.Refused, Failed: f.Tally.Failed,
 		Elapsed: f.Elapsed, TTL: f.TTL, class: classOf(f), cause: f.Cause,
 	}
+	e.isTunable = l.isTunable(f)
 	if f.RefusedAtGate() {
 		e.owner = ownerAtGate(f.Gate.Holder)
 		e.isForeign = e.owner == ""
@@ -181,9 +183,6 @@ func (l *Locker) describe(keys []string, f *lease.Failure) *QuorumError {
 		if e.class == ErrNoQuorum && l.nodes.Node(i).Stats().DownFor > f.Elapsed {
 			e.wereDown = append(e.wereDown, e.Nodes[i].Node)
 		}
-	}
-	if !errors.Is(e.class, ErrHeld) { // a refusal needs no advice, and may be frequent
-		e.advice = l.adviceOnFaults(e)
 	}
 	return e
 }
@@ -255,13 +254,8 @@ func (e *QuorumError) outcome() string {
 		return text
 	case errors.Is(e.class, ErrHeld): // the faults are not the reason
 		return text + "; " + faults
-	case e.class == ErrLost && e.Op != string(lease.OpResume):
-		return fmt.Sprintf("%s: %s (%s)", text, faults, keyIsGone)
-	case e.advice != nil:
-		return fmt.Sprintf("%s: %s (%v)", text, faults, e.advice)
-	default:
-		return text + ": " + faults
 	}
+	return text + ": " + faults + e.adviceOnFaults()
 }
 
 // verdict returns the class in words, or "" if the cause says it all.
@@ -347,5 +341,10 @@ func (e *QuorumError) Unwrap() []error {
 	if e.metData {
 		errs = append(errs, phrase.MayBeData)
 	}
-	return slices.DeleteFunc(append(errs, e.cause, e.advice, e.cure), func(err error) bool { return err == nil })
+	for _, err := range [...]error{e.cause, e.advice, e.cure} {
+		if err != nil {
+			errs = append(errs, err)
+		}
+	}
+	return errs
 }

@@ -15,6 +15,9 @@ import (
 func NodeErrors(err error) []error {
 	faults, _ := errors.AsType[wire.Faults](err)
 	errs := faults.Errs()
+	if one, ok := errors.AsType[redlock.NodeError](err); ok {
+		errs = append(errs, one.Err)
+	}
 	if round, ok := errors.AsType[*redlock.QuorumError](err); ok {
 		for _, n := range round.Nodes {
 			errs = append(errs, n.Err)

@@ -117,7 +117,6 @@ var advice = []struct{ prefix, text string }{
 	{"MISCONF", "the node cannot write to its disk: make room there, or see its log"},
 	{"BUSY ", "another client's script blocks the node"},
 	{"redis: nil", "go-redis has missed a value, for example because the Sentinels do not know the master name"},
-	{"LOADING", "the node is still loading its data"},
 	{"DENIED", "the node is in protected mode: set a password, and give it to all its clients"},
 }
 
@@ -174,7 +173,7 @@ func withAdvice(err, advice error) error {
 	if advice == nil || errors.Is(err, errAdvised) {
 		return err
 	}
-	return Mark(fmt.Errorf("%w (%w)", err, advice), errAdvised)
+	return marked{fmt.Errorf("%w (%v)", err, advice), errors.Join(advice, errAdvised)}
 }
 
 func adviceFor(cause string) error {
@@ -195,7 +194,9 @@ func adviceFor(cause string) error {
 	case begins("WRONGTYPE"):
 		return fmt.Errorf("the key holds something else than a lock, which %w", phrase.MayBeData)
 	case begins("OOM"):
-		return fmt.Errorf("the node is out of memory: %w", MakeRoom())
+		return Mark(fmt.Errorf("the node is out of memory: %w", MakeRoom()), ErrFull)
+	case begins("LOADING"):
+		return fmt.Errorf("the node is still %w", ErrLoading)
 	case begins("max number of clients"):
 		return fmt.Errorf("the node has no room for another connection: %w", FreeConnections())
 	}

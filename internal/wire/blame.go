@@ -18,7 +18,7 @@ const (
 	ErrNoAnswer  Fact = "no answer" // the node was waited for in vain, and the error tells for how long
 	ErrTimedOut  Fact = "timed out" // any other timeout
 	ErrDuplicate Fact = "the same server"
-	ErrFull      Fact = "about to evict"
+	ErrFull      Fact = "full, or about to evict"
 	ErrLoading   Fact = "loading its data"
 	ErrProvider  Fact = "the credentials provider" // it has panicked
 	ErrSpeaksTLS Fact = "the node speaks TLS"
@@ -34,10 +34,11 @@ func Mark(err error, fact Fact) error { return marked{err, fact} }
 
 type marked struct {
 	error
-	fact Fact
+	facts error
 }
 
-func (m marked) Unwrap() []error { return []error{m.error, m.fact} }
+func (m marked) Unwrap() error        { return m.error }
+func (m marked) Is(target error) bool { return errors.Is(m.facts, target) }
 
 // Sealed returns an error with the text of err, in which errors.Is finds only facts and phrases, and errors.As nothing.
 func Sealed(err error) error { return &sealed{err} }

@@ -198,7 +198,7 @@ func checkDistinct(addrs [][]string, nameOf func(i int) string) error {
 		for _, addr := range addrs[i] {
 			addr = Canonical(addr)
 			if j, ok := seen[addr]; ok && j != i {
-				if wire.MayHoldLogin(addr) && !strings.HasPrefix(addr, "/") {
+				if wire.MayHoldLogin(addr) {
 					addr = "at the same address"
 				}
 				return fmt.Errorf("redlock: %s and %s: both are %s; each must be an independent node", nameOf(j), nameOf(i), Name(addr))

@@ -2,6 +2,7 @@ package ask
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -56,9 +57,12 @@ func runCheck(
 	report.Findings = slices.DeleteFunc(report.Findings, func(f check.Finding) bool {
 		return slices.Contains(ignored, f.Code)
 	})
-	for _, n := range report.Nodes {
-		i := slices.IndexFunc(report.Findings, func(f check.Finding) bool { return f.Code == "unreachable" && f.Node == n.Node })
-		if hint := s.Hint(n.Err); i >= 0 && hint != "" {
+	for i, f := range report.Findings {
+		cause := errors.New(f.Text) // it may quote an error of TLS, as that of a Sentinel
+		if n := slices.IndexFunc(report.Nodes, func(n check.NodeReport) bool { return n.Node == f.Node }); f.Code == "unreachable" {
+			cause = report.Nodes[n].Err
+		}
+		if hint := s.Hint(cause); hint != "" {
 			report.Findings[i].Text += "; " + hint
 		}
 	}

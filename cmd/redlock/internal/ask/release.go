@@ -184,7 +184,7 @@ func (r *release) nothing(state *redlock.State) error {
 			n.Err = fmt.Errorf("holds an empty value, not a lock; it %w", phrase.MayBeData)
 		}
 		if n.Err != nil {
-			return cli.Exit(cli.ExitNo, fmt.Errorf("%q is not held; %s: %w", r.key, n.Node, n.Err))
+			return cli.Exit(cli.ExitNo, fmt.Errorf("%q is not held; %w", r.key, redlock.NodeError{Node: n.Node, Err: n.Err}))
 		}
 	}
 	return cli.Exit(cli.ExitNo, fmt.Errorf("%q is not held", r.key))
