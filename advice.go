@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -44,29 +45,55 @@ func mayBeBusy(err error) bool {
 }
 
 // adviceOnPause is for the error of a call that has failed only because of a pause, which lasts so much longer.
-func (l *Locker) adviceOnPause(q *request, lasts time.Duration) error {
-	_, isFirstRun := l.nodes.QuorumAt(q.forGuard(), l.nodes.Now(), false)
-	switch {
-	case l.cfg.guard != GuardAuto || lasts <= guard.Grace:
-	case isFirstRun:
-		return fmt.Errorf("%w%s", phrase.PauseEnds, l.adviceForTests())
-	case l.nodes.Len() == 1 && !l.cfg.isAdapter && q.minHold == 0: // with a shorter pause, a forgotten hold repeats its job sooner
-		return fmt.Errorf("%w; %v shortens it to 2s, but can admit a second holder while the first is paused or cut off",
-			phrase.PauseEnds, phrase.GuardBrief)
-	}
-	return phrase.PauseEnds
+func (l *Locker) adviceOnPause(r guard.Request, lasts time.Duration) error {
+	return fmt.Errorf("%w%s", phrase.PauseEnds, l.wayOut(r, lasts))
 }
 
 // announcePause tells the user that a pause will block a call for long.
-func (l *Locker) announcePause(left time.Duration) {
+func (l *Locker) announcePause(r guard.Request, left time.Duration) {
 	if l.cfg.onPause != nil {
-		l.cfg.onPause(left, l.adviceForTests())
+		l.cfg.onPause(left, l.wayOut(r, left))
 		return
 	}
 	// This is logged even without WithLogger, because a test that seems to hang has no other clue.
 	shieldedLogger(cmp.Or(l.cfg.logger, slog.Default())).Warn(fmt.Sprintf(
 		"redlock: new locks must wait %v, until Redis has run for a TTL: it has just started or failed over, "+
-			"and may have forgotten locks that are still held%s", clock.Rounded(left), l.adviceForTests()))
+			"and may have forgotten locks that are still held%s", clock.Rounded(left), l.wayOut(r, left)))
+}
+
+// longPause is what must remain of a pause for a declaration to be offered. A shorter pause is not worth its risk, and a
+// newcomer should not learn to paste one.
+const longPause = 65 * time.Second
+
+// wayOut returns a clause on how to end or avoid a pause that lasts so much longer, or "".
+func (l *Locker) wayOut(r guard.Request, lasts time.Duration) string {
+	if codes, isDenied := l.nodes.CodesToDeclare(r); lasts > longPause && codes != nil {
+		return l.offerDeclaration(codes, isDenied)
+	}
+	if _, isFirstRun := l.nodes.QuorumAt(r, l.nodes.Now(), false); isFirstRun && l.cfg.guard == GuardAuto && lasts > guard.Grace {
+		return l.adviceForTests()
+	}
+	return ""
+}
+
+func (l *Locker) offerDeclaration(codes []string, isDenied bool) string {
+	key := wire.Printable(l.nodes.IntactKey())
+	program, where := "redis-cli", "that server"
+	if len(codes) > 1 {
+		where = "each of these servers"
+	}
+	if slices.ContainsFunc(l.nodes.All(), (*nodeset.Node).IsCluster) {
+		program += " -c"
+	}
+	line := fmt.Sprintf("%s SET %s %s on %s, in the locks' database",
+		program, phrase.Argument(key), phrase.Argument(strings.Join(codes, ",")), where)
+	if l.cfg.intactLine != nil {
+		line = l.cfg.intactLine(codes)
+	}
+	if isDenied {
+		line += ", after you have allowed this user the key " + key
+	}
+	return "; if you know that no lock which is still held was lost there, end it with " + line + " - if one was, it can get a second holder"
 }
 
 // adviceForTests returns a clause on how to turn the guard off. It returns "" after a restart or failover, because locks

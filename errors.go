@@ -209,7 +209,7 @@ func (l *Locker) requestError(q *request, f *lease.Failure) *QuorumError {
 	}
 	now := l.nodes.Now()
 	if e.lasts = l.nodes.QuorumIn(q.forGuard(), now); e.lasts > 0 {
-		e.advice = l.adviceOnPause(q, e.lasts)
+		e.advice = l.adviceOnPause(q.forGuard(), e.lasts)
 	}
 	for i, n := range e.Nodes {
 		_, wasYoung := errors.AsType[nodeset.WithheldError](n.Err)

@@ -43,9 +43,10 @@ type config struct {
 	secrets        []address.Secrets // for each URL, or nil; only the tools set them
 	trace          Trace
 	logger         *slog.Logger
-	onPause        seam.TellPause // replaces the log's line about a pause; only the tools set it
-	isAdapter      bool           // see dropin.go
-	nilArgument    string         // the option that was given a nil pointer
+	onPause        seam.TellPause              // replaces the log's line about a pause; only the tools set it
+	intactLine     func(codes []string) string // replaces the line for redis-cli in advice; only the command sets it
+	isAdapter      bool                        // see dropin.go
+	nilArgument    string                      // the option that was given a nil pointer
 
 	dead *deadtoken.Record // see scheduled_holder.go
 
@@ -177,6 +178,9 @@ const (
 	//
 	// Acquire and Do otherwise retry within their own time limit. In a pause, they try only once if 2,000 calls are waiting,
 	// unless they have no limit.
+	//
+	// An operator can end a pause by declaring that a node lacks no held lock; see docs/safety.md. That run of the node is then
+	// judged as under GuardBrief. A call that the guard refuses looks for such a declaration, which can take a round trip.
 	GuardAuto GuardMode = iota
 
 	// GuardStrict is like GuardAuto, but no call waits for young nodes. Its guard window also

@@ -19,6 +19,7 @@ func init() {
 	seam.HoldAfterPause = AcquireOption(func(c *acquireConfig) { c.holdFollowsPause = true })
 	seam.WithoutCure = AcquireOption(func(c *acquireConfig) { c.wantsNoCure = true })
 	seam.OnPause = func(tell seam.TellPause) any { return Option(func(c *config) { c.onPause = tell }) }
+	seam.WithIntactLine = func(line func([]string) string) any { return Option(func(c *config) { c.intactLine = line }) }
 	seam.Scripts = scripts
 	seam.WithClocks = func(now func() clock.Instant, wallClock func() time.Time) any {
 		return Option(func(c *config) { c.now, c.wallClock = now, wallClock })

@@ -71,7 +71,7 @@ func command(a *cli.App) *cobra.Command {
 	root.Flags().Bool("version", false, "print the version") // cobra's own would take -v, which is verbose to others
 	a.Nodes.Register(root)
 	root.AddCommand(run.Command(a), ask.StatusCommand(a), ask.TTLCommand(a), ask.CheckCommand(a), ask.AcquireCommand(a),
-		ask.RenewCommand(a), ask.ReleaseCommand(a), run.KeeperCommand(), versionCommand())
+		ask.RenewCommand(a), ask.ReleaseCommand(a), ask.IntactCommand(a), run.KeeperCommand(), versionCommand())
 	completeWords(root)
 	root.InitDefaultCompletionCmd()
 	if completion, _, err := root.Find([]string{"completion"}); err == nil {

@@ -100,6 +100,11 @@ a TTL of 1m. They say so on stderr, and wait even with -n; the time of --wait co
 pause's end. For a longer pause, or a restart while they wait, they need a --wait that is long
 enough, or they exit with 69.
 
+If you know that no held lock was lost, redlock intact ends a pause; see its help. In a test that
+has just started its server, and never in a start script, this line does the same:
+
+    redis-cli INFO replication | redis-cli -x SET redlock-greeting-intact
+
 A scheduled job waits only if the pause ends within a quarter of its --min-hold, because a later
 start could repeat the job. So give it a --min-hold of five times --ttl, or more. Otherwise it may
 exit with 69 in the pause, as may a run with only --exit-held 0. A job waits in silence, except at

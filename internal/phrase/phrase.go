@@ -7,6 +7,7 @@ package phrase
 
 import (
 	"cmp"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -77,6 +78,16 @@ func Node(i int) string {
 		return "urls[" + strconv.Itoa(i) + "]"
 	}
 	return "number " + strconv.Itoa(i+1)
+}
+
+var plainArgument = regexp.MustCompile(`^[\w/][\w/.:=+-]*$`)
+
+// Argument quotes a part of a line that users paste into sh or PowerShell. Double quotes would not do, because slog escapes them.
+func Argument(text string) string {
+	if plainArgument.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
 // Invalid is the error for a setting whose value is refused.

@@ -46,6 +46,9 @@ var (
 	// on the goroutine of the first such call.
 	OnPause func(tell TellPause) any
 
+	// WithIntactLine returns a redlock.Option that replaces the line with which advice tells users to declare these codes.
+	WithIntactLine func(line func(codes []string) string) any
+
 	// WithClocks returns a redlock.Option that replaces the clock for elapsed time, and that for the time of day.
 	WithClocks func(now func() clock.Instant, wallClock func() time.Time) any
 

@@ -31,6 +31,7 @@ type Commander interface {
 	Tell(args []any)
 
 	Watch(on bool)   // while on, the server is asked twice a second whether it has restarted
+	RefreshRole()    // the server is asked for its role and code, unless it was within the last second
 	Ended() uint32   // how many connections have ended or stalled; once the number grows, earlier votes must not count
 	Opaque() bool    // a go-redis client hides its connections, so the server may restart without a change in [Commander.Ended]
 	IsCluster() bool // the node is a Cluster, so one key can fail or be lost while keys on other shards work

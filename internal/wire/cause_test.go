@@ -16,20 +16,18 @@ import (
 
 func TestCauseSurvivesRedaction(t *testing.T) {
 	for err, want := range map[error]string{
-		Error("NOAUTH Authentication required."):                                                  "auth",
-		Error("ERR invalid password"):                                                             "auth",
-		Error("ERR unknown command 'auth', with args beginning with: 'x'"):                        "auth",
-		Error("NOPERM User app has no permissions to run the 'set' command"):                      "permission",
-		Error("READONLY You can't write against a read only replica."):                            "replica",
-		Error("ERR max number of clients reached"):                                                "full",
-		Error("LOADING Redis is loading the dataset in memory"):                                   "loading",
-		Error("ERR Error running script (call to f_1): @user_script:4: -OOM command not allowed"): "full",
-		Error("ERR LOADING kvrocks is restoring the db"):                                          "loading",
-		Error("ERR something new"):                                                                "other",
-		&tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}:                      "tls",
-		&net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}:                           "unreachable",
-		os.ErrDeadlineExceeded:                                                                    "timeout",
-		nil:                                                                                       "",
+		Error("NOAUTH Authentication required."):                             "auth",
+		Error("ERR invalid password"):                                        "auth",
+		Error("ERR unknown command 'auth', with args beginning with: 'x'"):   "auth",
+		Error("NOPERM User app has no permissions to run the 'set' command"): "permission",
+		Error("READONLY You can't write against a read only replica."):       "replica",
+		Error("ERR max number of clients reached"):                           "full",
+		Error("LOADING Redis is loading the dataset in memory"):              "loading",
+		Error("ERR something new"):                                           "other",
+		&tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}: "tls",
+		&net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}:      "unreachable",
+		os.ErrDeadlineExceeded:                                               "timeout",
+		nil:                                                                  "",
 	} {
 		require.Equal(t, want, Cause(Explain(Redact(err))), "%v", err)
 	}
@@ -52,6 +50,11 @@ func TestNamesDoNotDecideTheCause(t *testing.T) {
 	} {
 		require.Equal(t, want, Cause(errors.New(text)), text)
 	}
+}
+
+func TestAFullOrLoadingServerHasItsCauseInEveryWording(t *testing.T) {
+	require.Equal(t, "full", Cause(Explain(Error("ERR Error running script (call to f_1): @user_script:4: -OOM command not allowed"))))
+	require.Equal(t, "loading", Cause(Explain(Error("ERR LOADING kvrocks is restoring the db"))))
 }
 
 func TestAFactDecidesTheCauseWhateverTheWords(t *testing.T) {

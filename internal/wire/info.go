@@ -45,6 +45,20 @@ func RunOf(info string) string {
 	return RunName(InfoField(info, "run_id"), InfoField(info, "process_id"))
 }
 
+// IntactKey follows the prefix in the key under which an operator declares that a node lacks no lock that is still held. The
+// declaration counts if its value contains the node's [CodeOf]. The ACL pattern for [GreetingKey] covers it.
+const IntactKey = GreetingKey + "-intact"
+
+// CodeOf returns the first eight digits of the master_replid in a reply to INFO, which each start and each promotion draws anew.
+// It returns "" if there are none, or only zeros.
+func CodeOf(info string) string {
+	const digits = 8
+	if id := InfoField(info, "master_replid"); len(id) >= digits && strings.Trim(id[:digits], "0") != "" {
+		return id[:digits]
+	}
+	return ""
+}
+
 // RunName names one run of one server, or is "" without a run_id. That alone would not do, because servers without
 // a source of random numbers, as Redis 5 for Windows, draw it from a few thousand values. ElastiCache Serverless
 // reportedly answers 0, which names nothing.

@@ -48,11 +48,11 @@ var smallestKeys = sync.OnceValue(func() *[Slots]int32 {
 	return &keys
 })
 
-// KeysOf returns the keys of a SET, EXISTS, PTTL or script call, and nil for other commands.
+// KeysOf returns the keys of a SET, GET, EXISTS, PTTL or script call, and nil for other commands.
 func KeysOf(command []any) (keys []string) {
 	var args []any
 	switch command[0] {
-	case "set", "exists", "pttl":
+	case "set", "get", "exists", "pttl":
 		args = command[1:2]
 	case "eval", "evalsha":
 		numKeys := command[2].(int)
@@ -64,10 +64,10 @@ func KeysOf(command []any) (keys []string) {
 	return keys
 }
 
-// FirstKeyIndex returns where a SET, EXISTS, PTTL or script call has its first key, and 0 if it has none or is another command.
+// FirstKeyIndex returns where a SET, GET, EXISTS, PTTL or script call has its first key, and 0 if it has none or is another command.
 func FirstKeyIndex(command []any) int {
 	switch command[0] {
-	case "set", "exists", "pttl":
+	case "set", "get", "exists", "pttl":
 		return 1
 	case "eval", "evalsha":
 		if command[2] != 0 {

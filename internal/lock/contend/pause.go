@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 )
 
@@ -41,7 +42,7 @@ type Pauses struct {
 
 	// Announce tells the user that a pause will block a call for long. It is called for the first such call, and with
 	// AfterRestarts for the first after each restart.
-	Announce func(left time.Duration)
+	Announce func(r guard.Request, left time.Duration)
 
 	announcedRun atomic.Int32 // the most runs that a node had when a pause was last announced
 }
@@ -160,7 +161,8 @@ func (a *Advisers) sleepThrough(ctx context.Context, q Request, c *Call, end clo
 		if err := a.Nodes.Sleep(ctx, min(end.Left(now), pauseStep)); err != nil {
 			return err
 		}
-		// A node that comes up can end the pause sooner, and a restart can prolong it. If a node is only down, it may be back in time.
+		a.Nodes.ReadDeclarations(ctx, q.Request)
+		// That, or a node that comes up, can end the pause sooner, and a restart can prolong it. A node that is down may be back in time.
 		if next, ok := a.pauseEnd(q); ok && a.admit(ctx, q, c.Since, next) && a.joinPause(c, next) {
 			end = next
 		} else if a.Nodes.QuorumIn(q.Request, a.Nodes.Now()) > 0 {
@@ -196,6 +198,6 @@ func (a *Advisers) AnnouncePause(q Request, patience time.Duration) {
 		}
 	}
 	if a.Pauses.announcedRun.Swap(run) != run {
-		a.Pauses.Announce(left)
+		a.Pauses.Announce(q.Request, left)
 	}
 }

@@ -2,6 +2,7 @@ package guard
 
 import (
 	"math"
+	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -61,6 +62,8 @@ type Identity struct {
 
 	twin     int // 1 + the node that votes for its server, if that is another one; else 0
 	runID    string
+	code     string // see intact.go
+	declared bool
 	loading  bool
 	early    time.Duration // see Info
 	earliest clock.Instant // the earliest instant at which it can have started
@@ -100,6 +103,9 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 			n.RestoreBy = n.earliest.Add(Grace)
 		}
 	}
+	if s.Code != "" && s.Code != n.code {
+		n.code, n.declared = strings.Clone(s.Code), false
+	}
 	if n.loading {
 		n.loading, n.ready = s.Loading, now.Add(s.rejoinTime())
 	}
@@ -117,7 +123,7 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 // of that second too. Otherwise instances that wait with the same tick would get the key one after the other, and each run it.
 func (s *Settings) votesIn(n *Identity, r Request, now clock.Instant) time.Duration {
 	left := s.window(s.longest(r)) + n.early - now.Ago(n.Started)
-	if s.Brief && !n.loading {
+	if s.isBrief(n) && !n.loading {
 		return min(left, Grace-now.Ago(n.ready))
 	}
 	return left
@@ -130,7 +136,7 @@ func (s *Settings) settlesIn(n *Identity, r Request, now clock.Instant) time.Dur
 		return math.MinInt64
 	}
 	window := s.window(s.longest(r))
-	if s.Brief {
+	if s.isBrief(n) {
 		window = min(window, Grace)
 	}
 	return window - now.Ago(n.promoted)

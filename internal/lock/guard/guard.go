@@ -124,12 +124,12 @@ func (g *Guard) VotesIn(node int, r Request, now clock.Instant) time.Duration {
 	return -oldest
 }
 
-// Opens returns when the brief pauses end, or have ended, for which every call waits: those of Brief, and the wait for proof
-// that a failover has lost nothing. Without such a pause, the result is long ago.
+// Opens returns when the brief pauses end, or have ended, for which every call waits: those of Brief and of declared nodes, and
+// the wait for proof that a failover has lost nothing. Without such a pause, the result is long ago.
 func (g *Guard) Opens(r Request, now clock.Instant) (opens clock.Instant) {
 	for i := range g.names {
 		opens = clock.Later(opens, g.proofDue(i, r))
-		if n := g.Identity(i); g.Brief && n.Runs > 0 && !n.loading {
+		if n := g.Identity(i); g.isBrief(n) && !g.Strict && n.Runs > 0 && !n.loading {
 			opens = clock.Later(opens, now.Add(g.pause(i, n, r, now)))
 		}
 	}

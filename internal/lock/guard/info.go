@@ -13,6 +13,7 @@ import (
 // Info is a server's information about itself.
 type Info struct {
 	RunID           string        // with the process_id (wire.RunName); "" if the server does not tell it
+	Code            string        // for a declaration (wire.CodeOf); "" if the reply does not tell it
 	AtLeast, AtMost time.Duration // its age
 	Early           time.Duration // in the second in which it has started, the rest of that second; otherwise 0
 	Loading         bool          // it is loading its data, and takes no commands
@@ -29,7 +30,7 @@ const oldest = 4 * 366 * 24 * time.Hour // longer than any window, which is a TT
 // whole seconds, so the age may be a second more or less. From Redis 7 on the server also tells its
 // time in µs, at most a tenth of a second old. This narrows the range from 2 s to 1.1 s.
 func ParseInfo(text string) (s Info) {
-	s.RunID = wire.RunOf(text)
+	s.RunID, s.Code = wire.RunOf(text), wire.CodeOf(text)
 	s.Loaded = true // unless it says otherwise
 	uptime, fraction := time.Duration(0), time.Duration(-1)
 	for line := range strings.Lines(text) {

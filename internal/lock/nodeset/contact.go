@@ -114,9 +114,9 @@ func (s *Set) CanVote(i int, r guard.Request) bool {
 }
 
 // AwaitVoters is called after a round has failed for lack of votes; reasons holds why each node did not grant. It waits
-// for the nodes that c lists as still connecting, and then up to twice guard.Grace for the end of a brief pause
-// ([guard.Guard.Opens]). It reports whether a node that was too young or still connecting can vote now. If ctx or Shutdown ends the
-// wait, AwaitVoters returns the error from Set.Err.
+// for the nodes that c lists as still connecting, for their declarations, and then up to twice guard.Grace for the end of a brief
+// pause ([guard.Guard.Opens]). It reports whether a node that was too young or still connecting can vote now. If ctx or Shutdown
+// ends the wait, AwaitVoters returns the error from Set.Err.
 func (s *Set) AwaitVoters(ctx context.Context, r guard.Request, c Contact, reasons []error) (bool, error) {
 	var late []int
 	for i, reason := range reasons {
@@ -131,6 +131,7 @@ func (s *Set) AwaitVoters(ctx context.Context, r guard.Request, c Contact, reaso
 		return false, nil
 	}
 	s.awaitConnected(ctx, r, len(s.nodes), c.deadline)
+	s.ReadDeclarations(ctx, r)
 	const step = 10 * time.Millisecond    // sleep in short steps, because any reply from a node may change when votes count
 	limit := s.Now().Add(2 * guard.Grace) // without a limit, nodes that keep restarting would prolong the wait forever
 	for now := s.Now(); !limit.Over(now); now = s.Now() {

@@ -25,6 +25,7 @@ type Node struct {
 	hash     uint64 // the hash of the node's address, for choosing the gate of a key
 	guard    *guard.Guard
 	hooks    Hooks
+	reading  reading
 	lostTime atomic.Pointer[lostTime] // when a key was last found to expire too early on this node, and by how much; or nil
 	hidden   atomic.Pointer[error]    // why the node has reported no run_id; ignored once the node reports a run_id
 }

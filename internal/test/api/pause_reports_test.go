@@ -91,7 +91,8 @@ func TestThePauseAfterAKnownRestartIsToldWithoutAdviceToTurnTheGuardOff(t *testi
 		w.Nodes[0].RestartEmpty()
 		time.Sleep(time.Second)
 		_, err := l.TryAcquire(t.Context(), "orders", time.Hour)
-		require.ErrorContains(t, err, "ends by itself)")
+		require.ErrorContains(t, err, "ends by itself; if you know that no lock")
+		require.NotContains(t, err.Error(), "GuardOff")
 		w.Hold(l, "orders", pauseTTL) // it waits for the two nodes that are only new
 		require.Equal(t, 1, book.count(pauseLine))
 		require.NotContains(t, book.String(), "GuardOff")
@@ -200,7 +201,10 @@ func TestAnErrorInAPauseGivesTheAdviceThatFits(t *testing.T) {
 	const (
 		ends     = `\(this pause of the restart guard ends by itself`
 		forTests = ends + `; only in tests, avoid this with redlock\.WithRestartGuard\(redlock\.GuardOff\)\)$`
-		brief    = ends + `; GuardBrief shortens it to 2s, but can admit a second holder while the first is paused or cut off\)$`
+		offer    = ends + `; if you know that no lock which is still held was lost there, end it with redis-cli SET redlock-greeting-intact `
+		risk     = `, in the locks' database - if one was, it can get a second holder\)$`
+		ofOne    = offer + `[0-9a-f]{8} on that server` + risk
+		ofThree  = offer + `'[0-9a-f]{8}(,[0-9a-f]{8}){2}' on each of these servers` + risk
 	)
 	restart := func(w *world.World) { w.Each((*world.Node).RestartEmpty) }
 	for name, c := range map[string]struct {
@@ -210,12 +214,14 @@ func TestAnErrorInAPauseGivesTheAdviceThatFits(t *testing.T) {
 		prepare func(w *world.World)
 		want    string
 	}{
-		"a new server":          {1, redlock.GuardAuto, time.Second, nil, `no quorum for another 1m41s: .*` + forTests},
-		"three new servers":     {3, redlock.GuardAuto, time.Second, nil, forTests},
-		"a restarted server":    {1, redlock.GuardAuto, time.Second, restart, `no quorum for another 1m41s: .*` + brief},
-		"three restarted nodes": {3, redlock.GuardAuto, time.Second, restart, ends + `\)$`},
+		"a new server":          {1, redlock.GuardAuto, time.Second, nil, `no quorum for another 1m41s: .*` + ofOne},
+		"three new servers":     {3, redlock.GuardAuto, time.Second, nil, ofThree},
+		"65 s are left":         {1, redlock.GuardAuto, 37100 * time.Millisecond, nil, forTests},
+		"a restarted server":    {1, redlock.GuardAuto, time.Second, restart, `no quorum for another 1m41s: .*` + ofOne},
+		"three restarted nodes": {3, redlock.GuardAuto, time.Second, restart, ofThree},
+		"65 s after a restart":  {1, redlock.GuardAuto, 37100 * time.Millisecond, restart, ends + `\)$`},
 		"the last second":       {1, redlock.GuardAuto, 101 * time.Second, restart, ends + `\)$`},
-		"GuardStrict":           {1, redlock.GuardStrict, time.Second, nil, ends + `\)$`},
+		"GuardStrict":           {1, redlock.GuardStrict, time.Second, nil, ofOne},
 		"a majority is down":    {3, redlock.GuardAuto, time.Second, onFirst(2, (*world.Node).Stop), `no quorum \(needs .* connection refused$`},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1,12 +1,15 @@
 package fakenode
 
 import (
+	"crypto/sha1"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/alicebob/miniredis/v2"
 	"github.com/alicebob/miniredis/v2/server"
+
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // identity is the question of a Locker who the server is.
@@ -33,11 +36,11 @@ func (n *Node) hook(c *server.Peer, cmd string, args ...string) bool {
 	case command == "INFO persistence" && runID != "":
 		c.WriteBulk("# Persistence\r\nloading:0\r\n")
 	case command == "INFO replication" && runID != "":
-		c.WriteBulk("# Replication\r\nrole:master\r\n")
+		c.WriteBulk(replication(runID))
 	case command == "INFO server replication" && runID != "":
-		c.WriteBulk(about(runID, uptime) + "# Replication\r\nrole:master\r\n")
+		c.WriteBulk(about(runID, uptime) + replication(runID))
 	case command == "INFO" && runID != "":
-		c.WriteBulk(about(runID, uptime) + "redis_version:7.0.15\r\nrole:master\r\n" +
+		c.WriteBulk(about(runID, uptime) + "redis_version:7.0.15\r\n" + replication(runID) +
 			"maxmemory_policy:noeviction\r\naof_enabled:1\r\n")
 	case command == "CONFIG get append*":
 		c.WriteStrings([]string{"appendonly", "yes", "appendfsync", "always"})
@@ -55,6 +58,13 @@ func isTrial(command string) bool {
 func about(runID string, uptime time.Duration) string {
 	return fmt.Sprintf("# Server\r\nrun_id:%s\r\nuptime_in_seconds:%d\r\n", runID, int(uptime.Seconds()))
 }
+
+func replication(runID string) string {
+	return fmt.Sprintf("# Replication\r\nrole:master\r\nmaster_replid:%x\r\n", sha1.Sum([]byte(runID)))
+}
+
+// Code returns what declares the node's present run intact.
+func (n *Node) Code() string { return wire.CodeOf(replication(n.RunID())) }
 
 // Answer calls answer for each command, "SET key token …". If it returns false, the server answers.
 // Nil ends that.

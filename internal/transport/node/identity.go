@@ -64,7 +64,18 @@ func (c *conn) untilInfo(now pulse.Moment) time.Duration {
 	case c.node.Opaque(), c.node.isSlow(): // a slow node must be seen to recover, but each timeout costs a dial
 		period = opaquePeriod
 	}
-	return min(period-now.Clock.Since(c.asked.Clock), idlePeriod-now.Clock.Since(c.askedRole))
+	return min(period-now.Clock.Since(c.asked.Clock), c.untilRole(now))
+}
+
+// RefreshRole makes the node ask for its server's role, and so for its code, as soon as the latest answer is a second old.
+func (n *Node) RefreshRole() { n.wantsRole.Store(true) }
+
+// untilRole returns the time until the server should be asked for its role.
+func (c *conn) untilRole(now pulse.Moment) time.Duration {
+	if c.node.wantsRole.Load() {
+		return unknownPeriod - now.Clock.Since(c.askedRole)
+	}
+	return idlePeriod - now.Clock.Since(c.askedRole)
 }
 
 // needsInfo reports whether a batch that begins with these calls must ask who the server is. A server
@@ -110,8 +121,9 @@ func (c *conn) askInfo(now pulse.Moment) {
 	if !known {
 		add(wire.InfoPersistence, &id.Persistence)
 	}
-	if !known || now.Clock.Since(c.askedRole) >= idlePeriod || c.needsMemory(now) {
+	if !known || c.untilRole(now) <= 0 || c.needsMemory(now) {
 		c.askedRole = now.Clock
+		c.node.wantsRole.Store(false)
 		add(c.roleQuestion(), &id.Replication)
 	}
 	c.out.addOwn(last, func(a Answer) {
@@ -178,6 +190,9 @@ func (c *conn) meet(id wire.Identity, asked clock.Instant, greeting bool) {
 	if err == nil {
 		if info = id.Server.Text; id.Persistence.Err() == nil {
 			info += id.Persistence.Text
+		}
+		if code := wire.CodeOf(id.Replication.Text); code != "" {
+			info += "\r\nmaster_replid:" + code
 		}
 	}
 	if runID := id.Run(); runID != "" && runID != n.LatestRunID() {

@@ -55,6 +55,7 @@ type Hooks struct {
 	// Met gets the reply to INFO server, and when it was sent. It returns false if the server
 	// cannot say now who it is. Then the server's replies are not Known, and it is asked again.
 	// After a greeting, and while Met returns false, the reply to INFO persistence follows in info.
+	// If the server was asked for its role, the start of its master_replid comes last.
 	// Met comes after all answers of the former connection, and before any Take for the
 	// new one. The node is up by then. It is not called for a replica.
 	// unfit says why the server cannot vote, if that lies with the server. It lasts until the next call.
@@ -96,6 +97,7 @@ type Node struct {
 	ended     atomic.Uint32 // connections that have ended or stalled
 	abandoned atomic.Int32  // closed bridges whose pipelines may still store a token; see [bridge.abandon]
 	stopping  atomic.Bool
+	wantsRole atomic.Bool            // see RefreshRole
 	watch     atomic.Int32           // see watchOff
 	refusals  atomic.Int32           // of acquires and renewals since the last write, up to maxErrors; set by the reader
 	runID     atomic.Pointer[string] // the latest that a server has told

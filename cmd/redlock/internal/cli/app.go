@@ -59,7 +59,7 @@ func (a *App) WithNodes(f WithNodesFunc, opts ...redlock.Option) error {
 	a.WatchInterrupts()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	l, err := s.Open(opts...)
+	l, err := a.Open(s, opts...)
 	if err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ func (r *run) execute() error {
 	if r.verbose || r.app.Asks {
 		options = append(options, redlock.WithTrace(r.trace()))
 	}
-	if r.locker, err = s.Open(options...); err != nil {
+	if r.locker, err = r.app.Open(s, options...); err != nil {
 		return err
 	}
 	defer func() { cli.Close(r.locker, r.linger) }()

@@ -72,7 +72,7 @@ type keyedCommand struct {
 func (l *Link) Send(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
 	replies := make([]wire.Value, len(sections)+len(commands))
 	for i, section := range sections {
-		replies[i] = l.Greeting.Identity.Section(section)
+		replies[i] = l.section(section)
 	}
 	identifies := sections != nil && l.topology != nil
 	var ofAll *check
@@ -99,6 +99,14 @@ func (l *Link) Send(ctx context.Context, sections []string, commands [][]any) ([
 		replies[i] = wire.RedactUnknown(replies[i])
 	}
 	return replies, pipeline.MayHaveRun(ofAll.await(ctx))
+}
+
+// section answers INFO. A primary's master_replid changes when its first replica connects, which only a later discovery shows.
+func (l *Link) section(name string) wire.Value {
+	if latest := l.cluster.topology.Load(); name == "replication" && l.topology != nil && latest.hasRunsOf(l.topology) {
+		return latest.replication()
+	}
+	return l.Greeting.Identity.Section(name)
 }
 
 // IsLeftOver reports whether a reply is a redirection that the client should have followed. If server A redirects a command to B,
@@ -145,7 +153,7 @@ func (l *Link) send(
 		}
 		sent = append(sent, args)
 		into = append(into, &replies[i])
-		if len(keys) == 0 || args[0] == "pttl" || callsScript(args, l.cluster.cfg.Release) {
+		if len(keys) == 0 || args[0] == "pttl" || args[0] == "get" || callsScript(args, l.cluster.cfg.Release) {
 			continue
 		}
 		vote := &keyedCommand{args: args, key: keys[0], index: len(sent) - 1, reply: &replies[i]}
@@ -187,7 +195,7 @@ func (l *Link) send(
 func (l *Link) info(ctx context.Context, args []any) (wire.Value, error) {
 	c := l.cluster
 	if len(args) > 1 {
-		return l.Greeting.Identity.Section(args[1].(string)), nil
+		return l.section(args[1].(string)), nil
 	}
 	key := c.cfg.Prefix + wire.GreetingKey
 	if l.topology != nil {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -225,7 +226,7 @@ func (t *topology) youngest() primary {
 func (t *topology) identity(refusal error) wire.Identity {
 	id := wire.Identity{
 		Server:      sectionsOf(t.youngest().info, "Server", "Persistence"), // no more, because it is parsed with each vote
-		Replication: wire.Value{Kind: wire.Text, Text: "role:" + wire.InfoField(t.youngest().info, "role")},
+		Replication: t.replication(),
 	}
 	// If a field appears twice in INFO, the last value counts, so appending a field overrides it.
 	id.Server.Text += "\r\nrun_id:" + runOf(t.primaries) + "\r\nprocess_id:\r\n"
@@ -233,6 +234,23 @@ func (t *topology) identity(refusal error) wire.Identity {
 		id.Server.Text += "cluster_state:" + t.youngest().state(refusal) + "\r\n"
 	}
 	return id
+}
+
+// replication returns the reply to INFO replication of the server that the cluster poses as. Its master_replid changes with each
+// start or promotion of a primary, and is missing while a primary is down.
+func (t *topology) replication() wire.Value {
+	var ids []string
+	for _, p := range t.up() {
+		if code := wire.CodeOf(p.info); code != "" {
+			ids = append(ids, p.runID+code)
+		}
+	}
+	text := "role:" + wire.InfoField(t.youngest().info, "role")
+	if len(ids) == len(t.primaries) {
+		slices.Sort(ids)
+		text += fmt.Sprintf("\r\nmaster_replid:%x", sha256.Sum256([]byte(strings.Join(ids, ","))))
+	}
+	return wire.Value{Kind: wire.Text, Text: text}
 }
 
 // sectionsOf returns a reply to INFO with only these sections, and any lines before the first.

@@ -1,0 +1,43 @@
+package guard
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/redlock-go/redlock/internal/clock"
+)
+
+// No client can tell a new server from one that has lost its keys, but an operator often can. The operator then declares the node
+// intact, by storing its code there (wire.IntactKey). Each start and each promotion draws another code, so it does not matter
+// when a declaration is read, nor where a snapshot or a replica has carried it.
+//
+// A declared node is judged as with [Settings.Brief]. It does not vote at once, because holders count on the [Grace] to restore
+// their keys, and so keep their locks even if the declaration is false.
+
+// Code returns what a declaration must contain to cover the node's present run, or "" if the node has told none.
+func (n *Identity) Code() string { return n.code }
+
+// Declare takes the value under a node's key for declarations.
+func (g *Guard) Declare(node int, value string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if n := g.Identity(node); n.code != "" && strings.Contains(value, n.code) {
+		nodes := slices.Clone(*g.nodes.Load())
+		nodes[node].declared = true
+		g.nodes.Store(&nodes)
+	}
+}
+
+// MayBeDeclared reports whether a node has no vote on r, and a declaration would give it one sooner.
+func (g *Guard) MayBeDeclared(node int, r Request, now clock.Instant) bool {
+	n := *g.Identity(node)
+	if g.Off || n.code == "" {
+		return false
+	}
+	left := g.pause(node, &n, r, now)
+	n.declared = true
+	return left > 0 && g.pause(node, &n, r, now) < left
+}
+
+// isBrief reports whether the window of a node is the Grace at most.
+func (s *Settings) isBrief(n *Identity) bool { return s.Brief || n.declared }

@@ -1,0 +1,81 @@
+package nodeset
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// readingPeriod is for how long all calls share one reading of a node's declaration.
+const readingPeriod = 250 * time.Millisecond
+
+// reading is the latest question for a node's declaration.
+type reading struct {
+	mu       sync.Mutex
+	sent     clock.Instant
+	open     chan struct{} // closed when the question ends; nil from then on
+	isDenied bool          // the node's user may not read the key
+}
+
+// ReadDeclarations is for a call that the guard has refused. It asks the nodes that are too young to vote on r whether their operator
+// has declared them intact, and waits for at most a round. An error declares nothing.
+func (s *Set) ReadDeclarations(ctx context.Context, r guard.Request) {
+	var answers []<-chan struct{}
+	for i, n := range s.nodes {
+		if !s.Guard.MayBeDeclared(i, r, s.Now()) {
+			continue
+		}
+		if answered := s.readDeclaration(n); answered != nil {
+			answers = append(answers, answered)
+		}
+	}
+	end := s.Pulse.Now() + s.TimeoutFor(r.TTL)
+	for _, answered := range answers {
+		pulse.Receive(ctx, s.Pulse, end-s.Pulse.Now(), answered)
+	}
+}
+
+// readDeclaration returns a channel that is closed once the guard knows the node's answer, or nil if it has a recent one.
+func (s *Set) readDeclaration(n *Node) <-chan struct{} {
+	r, now := &n.reading, s.Now()
+	r.mu.Lock()
+	if open := r.open; open != nil || now.Since(r.sent) < readingPeriod {
+		r.mu.Unlock()
+		return open
+	}
+	open := make(chan struct{})
+	r.sent, r.open = now, open
+	r.mu.Unlock()
+
+	n.RefreshRole() // a primary gets another code when its first replica connects, as it does just after a restart
+	n.Query([]any{"get", s.IntactKey()}, s.Pulse.Now(), func(reply wire.Value, _ bool, err error) {
+		s.Guard.Declare(n.Index, reply.Text)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.open, r.isDenied = nil, wire.DeniesKey(err)
+		close(open)
+	})
+	return open
+}
+
+// IntactKey returns the key for declarations, with the prefix.
+func (s *Set) IntactKey() string { return s.cfg.Prefix + wire.IntactKey }
+
+// CodesToDeclare returns the codes of the nodes that a declaration would give a vote on r sooner. isDenied is true if the user
+// of any of them may not read declarations.
+func (s *Set) CodesToDeclare(r guard.Request) (codes []string, isDenied bool) {
+	for i, n := range s.nodes {
+		if !n.IsDown() && s.Guard.MayBeDeclared(i, r, s.Now()) {
+			codes = append(codes, n.Identity().Code())
+			n.reading.mu.Lock()
+			isDenied = isDenied || n.reading.isDenied
+			n.reading.mu.Unlock()
+		}
+	}
+	return codes, isDenied
+}

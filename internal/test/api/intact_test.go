@@ -1,0 +1,190 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/alicebob/miniredis/v2/server"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
+)
+
+const intactKey = "redlock-greeting-intact"
+
+func declare(f *world.Node) { f.Store(intactKey, f.Code(), 0) }
+
+func requirePause(t *testing.T, l *redlock.Locker, opts ...redlock.AcquireOption) error {
+	t.Helper()
+	_, err := l.TryAcquire(t.Context(), "orders", time.Hour, opts...)
+	require.ErrorIs(t, err, redlock.ErrNoQuorum)
+	return err
+}
+
+func TestEachKindOfCallGetsItsLockTwoSecondsAfterTheStartOfDeclaredNodes(t *testing.T) {
+	for name, opts := range map[string][]redlock.AcquireOption{
+		"plain": nil, "permit": {redlock.Permits(3)}, "reader": {redlock.Shared()}, "hold": {redlock.MinHold(time.Hour)},
+	} {
+		for call, c := range shortCalls {
+			t.Run(name+"/"+call, func(t *testing.T) {
+				runYoung(t, 3, func(t *testing.T, w *world.World) {
+					w.Each(declare)
+					begin := time.Now()
+					_, err := c.acquire(w.OpenNow(), t.Context(), "orders", time.Hour, opts...)
+					require.NoError(t, err)
+					requireTook(t, 2*time.Second, begin)
+				})
+			})
+		}
+	}
+}
+
+func TestAQuorumMustBeDeclaredAndEachNodeByItsOwnCode(t *testing.T) {
+	runYoung(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		w.Each(func(f *world.Node) { f.Store(intactKey, w.Nodes[0].Code(), 0) })
+		time.Sleep(5 * time.Second)
+		err := requirePause(t, l)
+		require.NotContains(t, err.Error(), w.Nodes[0].Code(), "it is declared")
+		require.ErrorContains(t, err, w.Nodes[1].Code()+","+w.Nodes[2].Code())
+
+		declare(w.Nodes[2])
+		time.Sleep(250 * time.Millisecond)
+		w.Hold(l, "orders", time.Hour)
+	})
+}
+
+func TestADeclarationEndsWithTheRunOfItsNode(t *testing.T) {
+	runYoung(t, 1, func(t *testing.T, w *world.World) {
+		node, l := w.Nodes[0], w.Open()
+		declare(node)
+		w.Hold(l, "first", time.Hour)
+		former := node.Code()
+		node.RestartEmpty()
+		node.Store(intactKey, former, 0) // as from a snapshot
+		time.Sleep(5 * time.Second)
+		_ = requirePause(t, l)
+		_ = requirePause(t, w.Open())
+
+		declare(node)
+		time.Sleep(250 * time.Millisecond)
+		w.Hold(l, "orders", time.Hour)
+	})
+}
+
+// tellReplication makes a node answer INFO with these lines about replication, and with its uptime since started.
+func tellReplication(f *world.Node, started time.Time, lines string) {
+	f.Answer(func(c *server.Peer, command string) bool {
+		if command != "INFO" && command != "INFO replication" {
+			return false
+		}
+		c.WriteBulk(fmt.Sprintf("uptime_in_seconds:%d\r\nrole:master\r\n%s", int(time.Since(started).Seconds()), lines))
+		return true
+	})
+}
+
+func TestAnotherCodeInTheSameRunEndsADeclaration(t *testing.T) {
+	runYoung(t, 1, func(t *testing.T, w *world.World) {
+		node, l := w.Nodes[0], w.Open()
+		declare(node)
+		w.Hold(l, "first", time.Hour)
+		tellReplication(node, time.Now(), "master_replid:1234567890\r\n")
+		time.Sleep(11 * time.Second)
+		require.ErrorContains(t, requirePause(t, l), " 12345678 ")
+
+		tellReplication(node, time.Now(), "master_replid:abcdef0123\r\n")
+		time.Sleep(time.Second)
+		require.ErrorContains(t, requirePause(t, l), " abcdef01 ", "in a pause, the code is at most a second old")
+	})
+}
+
+func TestAServerWhoseReplicationIDIsZeroCannotBeDeclared(t *testing.T) {
+	runYoung(t, 1, func(t *testing.T, w *world.World) {
+		tellReplication(w.Nodes[0], time.Now(), "master_replid:0000000000\r\n")
+		w.Nodes[0].Store(intactKey, "0000000000", 0)
+		time.Sleep(5 * time.Second)
+		require.NotContains(t, requirePause(t, w.Open()).Error(), intactKey)
+	})
+}
+
+func TestCallsThatAreWaitingNoticeADeclaration(t *testing.T) {
+	for name, ttl := range map[string]time.Duration{"in the first wait": pauseTTL, "in a long pause": time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			runYoung(t, 1, func(t *testing.T, w *world.World) {
+				time.AfterFunc(5*time.Second, func() { declare(w.Nodes[0]) })
+				begin := time.Now()
+				_, err := w.OpenNow().Acquire(t.Context(), "orders", ttl, redlock.WaitForever())
+				require.NoError(t, err)
+				require.WithinRange(t, time.Now(), begin.Add(5*time.Second), begin.Add(6*time.Second))
+			})
+		})
+	}
+}
+
+func TestUnderGuardStrictADeclarationCoversHoldsButNoCallWaits(t *testing.T) {
+	runYoung(t, 1, func(t *testing.T, w *world.World) {
+		declare(w.Nodes[0])
+		l, begin := w.Open(redlock.WithRestartGuard(redlock.GuardStrict)), time.Now()
+		_ = requirePause(t, l)
+		requireTook(t, 0, begin)
+		time.Sleep(2 * time.Second)
+		w.Hold(l, "orders", time.Second, redlock.MinHold(24*time.Hour))
+	})
+}
+
+func TestRefusedCallsShareOneReadingAndNodesThatVoteGetNone(t *testing.T) {
+	runYoung(t, 1, func(t *testing.T, w *world.World) {
+		node, l := w.Nodes[0], w.Open()
+		time.Sleep(5 * time.Second)
+		node.Record()
+		var calls sync.WaitGroup
+		for range 5000 {
+			calls.Go(func() { _, _ = l.TryAcquire(context.Background(), "orders", time.Hour) })
+			time.Sleep(200 * time.Microsecond)
+		}
+		calls.Wait()
+		require.Len(t, node.Commands("GET "+intactKey), 4)
+
+		node.Record()
+		w.Hold(l, "short", time.Second)
+		_, err := l.TryAcquire(t.Context(), "short", time.Second)
+		require.ErrorIs(t, err, redlock.ErrHeld)
+		require.Empty(t, node.Commands(intactKey))
+	})
+}
+
+func TestAUserWhoMayNotReadTheDeclarationIsToldTheKey(t *testing.T) {
+	runYoung(t, 1, func(t *testing.T, w *world.World) {
+		node := w.Nodes[0]
+		node.Store("my app:"+intactKey, node.Code(), 0)
+		node.FailPrefix("GET my app:"+intactKey, "NOPERM no permissions to access a key")
+		l := w.Open(redlock.WithKeyPrefix("my app:"))
+		for range 20 {
+			time.Sleep(time.Second)
+			err := requirePause(t, l)
+			require.ErrorContains(t, err, "SET 'my app:"+intactKey+"' "+node.Code())
+			require.ErrorContains(t, err, "after you have allowed this user the key my app:"+intactKey)
+			require.NoError(t, l.Stats().Nodes[0].Err, "it is no fault of the node")
+		}
+		node.Fail(nil)
+		time.Sleep(time.Second)
+		w.Hold(l, "orders", time.Hour)
+	})
+}
+
+func TestTheLogLineOfALongPauseHasALineThatSurvivesTheLog(t *testing.T) {
+	runYoung(t, 2, func(t *testing.T, w *world.World) {
+		var log strings.Builder
+		l := w.Open(redlock.WithLogger(slog.New(slog.NewJSONHandler(&log, nil))))
+		_, err := l.Acquire(t.Context(), "orders", time.Hour, redlock.Wait(time.Minute))
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		require.NoError(t, l.Close())
+		require.Contains(t, log.String(), "redis-cli SET "+intactKey+" '"+w.Nodes[0].Code()+","+w.Nodes[1].Code()+"' on each")
+	})
+}
