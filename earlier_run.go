@@ -51,7 +51,11 @@ func (l *Locker) readKeys(ctx context.Context, q *request) []nodeset.Readings {
 	if q.permits > 1 {
 		return nil
 	}
-	keys, _ := l.nodes.Inspect(ctx, l.leases.StoredKeys(q.keys), l.timeoutOf(q), nil)
+	timeout := l.timeoutOf(q)
+	if deadline, ok := ctx.Deadline(); ok { // a single slow node must leave the others time to vote
+		timeout = min(timeout, time.Until(deadline)/2)
+	}
+	keys, _ := l.nodes.Inspect(ctx, l.leases.StoredKeys(q.keys), timeout, nil)
 	return keys
 }
 

@@ -171,3 +171,15 @@ func TestALongerWaitIsAdvisedInAPauseOnlyIfTheDeadlineAllowsIt(t *testing.T) {
 		})
 	}
 }
+
+func TestASilentNodeLeavesACallWithAHoldTimeForTheVotesOfTheOthers(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Each(func(f *world.Node) { f.StartedAgo(time.Minute) })
+		l := w.Open()
+		w.Nodes[2].Hang()
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		_, err := l.TryAcquire(ctx, "report", pauseTTL, redlock.MinHold(time.Hour))
+		require.NoError(t, err)
+	})
+}

@@ -60,7 +60,7 @@ func (n *Node) pingClusterMember(try int, heed func(err error)) {
 func (n *Node) pingKeys(keys []string, heed func(err error)) {
 	n.ping(newQuestion([]any{"pttl", keys[0]}, nil), func(reply wire.Value, err error) {
 		switch {
-		case strings.HasPrefix(reply.Text, "MOVED "):
+		case strings.HasPrefix(reply.Text, "MOVED "), wire.DeniesKey(reply.Err()): // an ACL is a sign of a server, not of a proxy
 			heed(fmt.Errorf("is one server of a Cluster, and refuses the keys of the others: write %s%w",
 				wire.ClusterURL(""), phrase.OrClusterClient))
 		case err != nil || len(keys) == 1:
