@@ -51,14 +51,17 @@ func (l *Locker) adviceOnPause(r guard.Request, lasts time.Duration) error {
 
 // announcePause tells the user that a pause will block a call for long.
 func (l *Locker) announcePause(r guard.Request, left time.Duration) {
+	why := fmt.Sprintf("has run for %v: it has just started or failed over, and may have forgotten", phrase.OneTTL)
+	if slices.ContainsFunc(l.nodes.All(), func(n *nodeset.Node) bool { return l.nodes.Guard.IsSettling(n.Index, r, l.nodes.Now()) }) {
+		why = fmt.Sprintf("has been the primary for %v: it may have failed over, and may lack", phrase.OneTTL)
+	}
+	until := "until Redis " + why + " locks that are still held" + l.wayOut(r, left)
 	if l.cfg.onPause != nil {
-		l.cfg.onPause(left, l.wayOut(r, left))
+		l.cfg.onPause(left, until)
 		return
 	}
 	// This is logged even without WithLogger, because a test that seems to hang has no other clue.
-	shieldedLogger(cmp.Or(l.cfg.logger, slog.Default())).Warn(fmt.Sprintf(
-		"redlock: new locks must wait %v, until Redis has run for a TTL: it has just started or failed over, "+
-			"and may have forgotten locks that are still held%s", clock.Rounded(left), l.wayOut(r, left)))
+	shieldedLogger(cmp.Or(l.cfg.logger, slog.Default())).Warn(fmt.Sprintf("redlock: new locks must wait %v, %s", clock.Rounded(left), until))
 }
 
 // longPause is what must remain of a pause for a declaration to be offered. A shorter pause is not worth its risk, and a

@@ -16,7 +16,7 @@ import (
 
 // Ping tests the connection, for the start of a service or its readiness probe. It returns nil as soon as a quorum of the nodes
 // has answered and is up, as [NodeStats] defines that. So it fails with a wrong password, a replica, one server under two names,
-// or a Cluster of several shards that is given by plain addresses. It writes nothing, and is not an attempt in Stats or Trace.
+// or a Cluster of several shards that is given by plain addresses. It takes no lock, and is not an attempt in Stats or Trace.
 //
 // Ping asks at once, and normally takes one round trip. Without a quorum it keeps asking for a second, or for as long as a new
 // Locker is still connecting; see the [time limits]. The end of ctx ends it sooner, but a later deadline does not prolong it.
@@ -28,7 +28,7 @@ import (
 //   - It ignores the restart guard, the user's rights to your keys, and paused writes.
 //   - It ignores single shards of a Cluster, and a Cluster that refuses writes, even if all its shards do.
 //   - It notices that any other server refuses writes, for example because it is full, only after locks have failed there.
-//   - It needs the right to PTTL on redlock-greeting* to notice that a Cluster is down, and also that to CLUSTER SLOTS to notice
+//   - It needs the right to PTTL on redlock-greeting* to notice that a Cluster is down, and that to CLUSTER SLOTS to notice
 //     that a plain address belongs to a Cluster. Without these rights, it may notice only after locks have failed.
 //   - It does not notice that a Ring or a wrapped client leads to only one server of a Cluster.
 //   - It can take 10 s to notice that a primary has become a replica, or that a hook of the client refuses all commands.

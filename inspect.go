@@ -69,7 +69,7 @@ type NodeState struct {
 	Err   error         // why nothing is known, or what is wrong with the value there
 }
 
-// Inspect asks all nodes who holds key. It changes nothing there. It is for diagnostics: only an
+// Inspect asks all nodes who holds key. It changes no lock. It is for diagnostics: only an
 // acquire can tell you whether you get the lock.
 //
 // It waits for every node that may still answer, up to its [time limits] or the end of ctx. A node

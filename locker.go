@@ -128,7 +128,7 @@ func newLocker(cfg config, endpoints []transport.Endpoint) *Locker {
 	})
 	l.advisers = &contend.Advisers{
 		Lines: l.lines, Prefix: cfg.prefix, MaxLinger: cfg.nodeTimeout,
-		Pauses: contend.Pauses{AreAwaited: cfg.guard == GuardAuto, Opened: cfg.now(), Announce: l.announcePause},
+		Pauses: contend.Pauses{AreAwaited: cfg.guard == GuardAuto, Opened: cfg.now(), Longer: cfg.longerPause, Announce: l.announcePause},
 	}
 	nodes := nodeset.Config{
 		Quorum: majority(len(endpoints)), Timeout: cfg.nodeTimeout, UrgentTimeout: cfg.urgentTimeout(),

@@ -45,6 +45,7 @@ type config struct {
 	logger         *slog.Logger
 	onPause        seam.TellPause              // replaces the log's line about a pause; only the tools set it
 	intactLine     func(codes []string) string // replaces the line for redis-cli in advice; only the command sets it
+	longerPause    time.Duration               // is added to the limit of the first wait; only the command sets it
 	isAdapter      bool                        // see dropin.go
 	nilArgument    string                      // the option that was given a nil pointer
 
@@ -168,8 +169,9 @@ func WithFenceLife(d time.Duration) Option {
 type GuardMode uint8
 
 const (
-	// GuardAuto is the default. A node has no vote until it has run for the guard window, so no restart gives a lock to a
-	// second holder. If that leaves no quorum, as after the restart of a lone server, acquires fail with ErrNoQuorum meanwhile.
+	// GuardAuto is the default. A node has no vote until it has been the primary for the guard window, so no restart or promotion
+	// gives a lock to a second holder. If that leaves no quorum, as after the restart of a lone server, acquires fail with
+	// ErrNoQuorum meanwhile. A Locker that connects to a promoted server stores a key there, with the date of that failover.
 	//
 	// If the nodes were already that young when the Locker first reached them, a call waits for their votes instead, even if it
 	// is a TryAcquire or has a shorter Wait. If that takes over 2 s, the Locker logs one line, by slog.Default if there is no

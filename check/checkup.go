@@ -111,7 +111,7 @@ func examine(ctx context.Context, n Node, s *Settings) facts {
 	if set, ok := n.(sentinelSet); ok {
 		trying.Go(func() { trials = set.TrySentinels(ctx) })
 	}
-	for _, step := range []func() error{c.meet, c.describe, c.readClocks, c.tryKey, c.connect} {
+	for _, step := range []func() error{c.meet, c.describe, c.readClocks, c.tryKey, c.tryRecord, c.connect} {
 		if c.Err = step(); c.Err != nil {
 			break
 		}
@@ -203,6 +203,19 @@ func (c *checkup) describe() error {
 	c.ClockOffset, c.ClockError = before.ClockOffset, before.ClockError
 	c.info, c.publish, c.time = answers[0].Err, answers[3].Err, timeErr
 	return nil
+}
+
+// tryRecord tries the commands with which a Locker dates a failover, if the node can have one.
+func (c *checkup) tryRecord() error {
+	if c.Replicas <= 0 || c.settings.GuardOff {
+		return nil
+	}
+	record, list := c.ask("get", c.settings.Prefix+wire.FailoverKey), Answer{}
+	if !c.isWholeCluster() { // a ClusterClient may refuse the command, and with it the locks in its pipeline
+		list = c.ask("client", "list", "type", "slave")
+	}
+	c.record, c.replicaList = record.Err, list.Err
+	return cmp.Or(record.lost(), list.lost())
 }
 
 // readClocks asks for the time of day a few times in turn, but fewer times on slow nodes.

@@ -111,9 +111,23 @@ func (s *survey) hasReplicas(f *facts) remark {
 	if f.Replicas == 1 {
 		plural = ""
 	}
-	return warning("has %d replica%s: a failover can lose the latest keys, and clients that start afterwards "+
-		"may not wait for their holders; use nodes without replicas, or pause writes "+
-		"before a planned Sentinel failover (CLIENT PAUSE; see docs/sentinel-cluster.md#a-planned-failover)", f.Replicas, plural)
+	var missing []string
+	if wire.IsLasting(f.record) {
+		missing = append(missing, "~"+clean(s.Prefix)+wire.GreetingKey+"*")
+	}
+	if wire.IsLasting(f.replicaList) {
+		missing = append(missing, "+client|list")
+	}
+	rights := ""
+	switch {
+	case len(missing) == 2:
+		rights = "; new clients cannot date a failover, and may take a lost key: give the user " + strings.Join(missing, " and ")
+	case len(missing) == 1:
+		rights = "; new clients may wait longer than needed after a failover: give the user " + missing[0]
+	}
+	return warning("has %d replica%s: a failover can lose the latest keys, so new locks pause for a TTL after it, and the "+
+		"former primary may go on granting locks; use nodes without replicas, or pause writes before a planned Sentinel "+
+		"failover (CLIENT PAUSE; see docs/sentinel-cluster.md#a-planned-failover)%s", f.Replicas, plural, rights)
 }
 
 // isClusterMember reports whether the node is one server of a cluster, instead of the whole.

@@ -91,12 +91,12 @@ once, including the nodes and any password in their URLs.`
 
 const restartsTopic = `A node that has just started may have forgotten locks that are still held, and no client can tell
 it from a new one. So it has no vote until it has run for one --ttl, or for --max-ttl if that is
-set. The same applies after a failover that redlock learns of. If the other nodes are a majority,
+set. After a failover, that time counts from the promotion. If the other nodes are a majority,
 you notice nothing. But after a single server or most nodes have started, new locks pause for that
 long.
 
-run and acquire wait for a pause that they find at their start, if it ends within 65s. That covers
-a TTL of 1m. They say so on stderr, and wait even with -n; the time of --wait counts from the
+run and acquire wait for a pause that they find at their start, if it ends within 105s. That covers
+a TTL of 100s. They say so on stderr, and wait even with -n; the time of --wait counts from the
 pause's end. For a longer pause, or a restart while they wait, they need a --wait that is long
 enough, or they exit with 69.
 

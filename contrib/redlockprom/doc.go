@@ -55,8 +55,9 @@
 //
 // After a lone server or a majority has restarted or failed over, the nodes are up but do not vote for one TTL.
 // Attempts then count as no_quorum, and redlock_votes_withheld_total rises. With a TTL of up to a minute, that raises
-// no critical alert. If a new Locker waits for nodes that have just started, each call counts as one slow attempt,
-// which has not failed. Such a call of TryAcquire shows in redlock_waiting, but not in redlock_wait_duration_seconds.
+// no critical alert. If a new Locker waits for nodes that have just started or failed over, each call counts as one
+// slow attempt, which has not failed. Such a call of TryAcquire shows in redlock_waiting, but not in
+// redlock_wait_duration_seconds.
 //
 // # Several Lockers
 //

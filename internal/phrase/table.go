@@ -58,6 +58,7 @@ var (
 		library: "a nested call of Do needs Reentrant; otherwise that lock's work is slow, or its Release is missing",
 		command: "that lock's work is slow",
 	}
+	OneTTL          = &Phrase{library: "a TTL", command: "one --ttl (or --max-ttl)"}
 	UnclosedLockers = &Phrase{library: "Lockers that are never closed", command: "programs that never close them"}
 
 	// PauseEnds is wrapped by each error that only the restart guard has caused.

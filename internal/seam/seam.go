@@ -46,6 +46,9 @@ var (
 	// on the goroutine of the first such call.
 	OnPause func(tell TellPause) any
 
+	// WithLongerPause is the redlock.Option with which a new Locker also waits out the TTL that we advise for a job on a Cluster.
+	WithLongerPause any
+
 	// WithIntactLine returns a redlock.Option that replaces the line with which advice tells users to declare these codes.
 	WithIntactLine func(line func(codes []string) string) any
 
@@ -68,5 +71,5 @@ var (
 	Scripts wire.Scripts
 )
 
-// TellPause gets the time until a quorum votes. advice is a clause for the end of the line, or "" if the library has none.
-type TellPause func(left time.Duration, advice string)
+// TellPause gets the time until a quorum votes. until is the rest of the line, with the reason and any advice.
+type TellPause func(left time.Duration, until string)

@@ -59,6 +59,18 @@ func CodeOf(info string) string {
 	return ""
 }
 
+// FailoverKey follows the prefix in the key with the record of a server's promotion. In a Cluster, a number may follow.
+const FailoverKey = GreetingKey + "-failover"
+
+// PromotionOf returns the master_replid in a reply to INFO if that comes from a primary that was a replica, and otherwise "".
+// A primary that has loaded a snapshot can look the same.
+func PromotionOf(info string) string {
+	if InfoField(info, "role") != "master" || strings.Trim(InfoField(info, "master_replid2"), "0") == "" {
+		return ""
+	}
+	return strings.Clone(InfoField(info, "master_replid"))
+}
+
 // RunName names one run of one server, or is "" without a run_id. That alone would not do, because servers without
 // a source of random numbers, as Redis 5 for Windows, draw it from a few thousand values. ElastiCache Serverless
 // reportedly answers 0, which names nothing.

@@ -39,6 +39,7 @@ type Pauses struct {
 	AreAwaited    bool          // false if calls wait for none
 	AfterRestarts bool          // calls also wait after a restart that the Locker has seen, and the limit counts from each call
 	Opened        clock.Instant // when the Locker was made
+	Longer        time.Duration // is added to [longestPause]
 
 	// Announce tells the user that a pause will block a call for long. It is called for the first such call, and with
 	// AfterRestarts for the first after each restart.
@@ -84,7 +85,7 @@ func (a *Advisers) admit(ctx context.Context, q Request, since, end clock.Instan
 	if q.IsJob && q.MinHold > 0 { // its retries wait instead, because they also look for the hold of another instance
 		return false
 	}
-	limit := a.Pauses.Opened.Add(longestPause)
+	limit := a.Pauses.Opened.Add(longestPause + a.Pauses.Longer)
 	if a.Pauses.AfterRestarts {
 		limit = since.Add(longestPause - q.Spent)
 	}

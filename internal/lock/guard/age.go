@@ -75,7 +75,7 @@ type Identity struct {
 // RunID returns the latest run_id, or "" if the node has never told one.
 func (n *Identity) RunID() string { return n.runID }
 
-// HasChanged reports whether the node is known to have restarted or failed over, as opposed to being new.
+// HasChanged reports whether the node has restarted or may have failed over, as opposed to being new.
 func (n *Identity) HasChanged() bool { return n.Runs > 1 || n.promoted != (clock.Instant{}) }
 
 // told returns the identity after a reply to INFO that was asked for at sent. The former run is
@@ -105,6 +105,7 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 	}
 	if s.Code != "" && s.Code != n.code {
 		n.code, n.declared = strings.Clone(s.Code), false
+		n.promoted = clock.Later(n.promoted, s.Promoted) // a primary keeps its run if it is demoted and promoted again
 	}
 	if n.loading {
 		n.loading, n.ready = s.Loading, now.Add(s.rejoinTime())
@@ -129,7 +130,7 @@ func (s *Settings) votesIn(n *Identity, r Request, now clock.Instant) time.Durat
 	return left
 }
 
-// settlesIn is votesIn for the time since a Sentinel failover. A Locker that has not met the former primary would otherwise
+// settlesIn is votesIn for the time since a failover. A Locker that has not met the former primary would otherwise
 // count the new one's vote at once, because of its long uptime.
 func (s *Settings) settlesIn(n *Identity, r Request, now clock.Instant) time.Duration {
 	if n.promoted == (clock.Instant{}) {

@@ -99,8 +99,8 @@ func (g *Guard) Withheld(node int, r Request, now clock.Instant) error {
 	if n.loading {
 		return ErrLoading
 	}
-	if left > g.votesIn(n, r, now) {
-		return fmt.Errorf("failed over %v ago, vote withheld for %v", clock.Rounded(now.Ago(n.promoted)), clock.Rounded(left))
+	if g.IsSettling(node, r, now) {
+		return fmt.Errorf("may have failed over %v ago, vote withheld for %v", clock.Rounded(max(0, now.Ago(n.promoted))), clock.Rounded(left))
 	}
 	text := "started %v ago and may have forgotten keys; its vote counts in %v"
 	switch {
@@ -114,6 +114,12 @@ func (g *Guard) Withheld(node int, r Request, now clock.Instant) error {
 		text = "restarted %v ago, vote withheld for %v"
 	}
 	return fmt.Errorf(text, clock.Rounded(now.Ago(n.Started)), clock.Rounded(left))
+}
+
+// IsSettling reports whether a node has no vote on r because it may have failed over, and this Locker has not seen it change.
+func (g *Guard) IsSettling(node int, r Request, now clock.Instant) bool {
+	n := g.Identity(node)
+	return g.VotesIn(node, r, now) > 0 && n.Runs == 1 && g.settlesIn(n, r, now) > g.votesIn(n, r, now)
 }
 
 // VotesIn returns how long a node is still too young to vote. Once it has its vote, the result is negative, and tells since when.

@@ -21,7 +21,7 @@ type Info struct {
 	ClusterDown     bool          // it stands for a Redis Cluster, whose youngest primary refuses commands with keys
 	MayRejoin       bool          // it is young and in cluster mode, and may refuse writes although it is not ClusterDown
 
-	Promoted clock.Instant // since when its Sentinels have named it, at the latest; zero if unknown. INFO does not tell
+	Promoted clock.Instant // since when it is the primary, at the latest; zero if it was never promoted. INFO does not tell
 }
 
 const oldest = 4 * 366 * 24 * time.Hour // longer than any window, which is a TTL of up to a year and its drift

@@ -96,8 +96,8 @@ func newNode(s *Set, i int, e transport.Endpoint) *Node {
 	}
 	options.Memory.AllowsLRU = s.Guard.Brief
 	n.hooks = s.cfg.HooksOf(n)
-	n.hooks.Met = func(info string, err error, sent clock.Instant) (bool, error) {
-		told, unfit := s.identify(n, info, err, sent)
+	n.hooks.Met = func(info string, err error, sent, promoted clock.Instant) (bool, error) {
+		told, unfit := s.identify(n, info, err, sent, promoted)
 		if unfit == nil || s.Guard.Off {
 			unfit = cmp.Or(s.Guard.SameServer(i), s.Guard.Barred(i, guard.Request{}))
 		}
@@ -112,7 +112,7 @@ func newNode(s *Set, i int, e transport.Endpoint) *Node {
 // identify returns false if the node is able to identify itself, but this reply does not settle who it is. The node's
 // grants then do not count until a later reply does, and unfit says why, if the server is to blame. A node that has never
 // reported a run_id, and never will, votes without the restart guard, unless it refuses INFO altogether.
-func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (told bool, unfit error) {
+func (s *Set) identify(n *Node, reply string, err error, sent, promoted clock.Instant) (told bool, unfit error) {
 	known := n.Identity().Runs > 0
 	if !s.Guard.Off {
 		unfit = denialIn(err)
@@ -132,6 +132,7 @@ func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (to
 		// The server read its uptime at some time between sent and now. After so long a wait, that dates its start too vaguely.
 		return false, nil
 	}
+	info.Promoted = promoted
 	if n.Sentinels != nil {
 		if tenure, ok := n.Sentinels.Tenure(); ok {
 			info.Promoted = s.Now().Add(-tenure)

@@ -226,7 +226,10 @@ func withTimeout(t *testing.T, pooled bool, timeout time.Duration, test func(t *
 			Timeout: timeout, Clock: now, Pulse: pulse.New(now),
 			Scripts: []wire.Script{wire.ScriptOf("release")}, Release: wire.ScriptOf("release"), Closed: net.ErrClosed,
 			Hooks: Hooks{
-				Met:        func(string, error, clock.Instant) (bool, error) { b.note(func() { b.met++ }); return true, nil },
+				Met: func(string, error, clock.Instant, clock.Instant) (bool, error) {
+					b.note(func() { b.met++ })
+					return true, nil
+				},
 				Introduced: func() {},
 				Down:       func() { b.note(func() { b.down = append(b.down, b.node.Health()) }) },
 				Changed:    func(err error, _ time.Duration) { b.note(func() { b.changes = append(b.changes, err) }) },

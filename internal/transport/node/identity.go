@@ -158,18 +158,26 @@ func (c *conn) noteMemory(info string) {
 	}
 }
 
-var errNewRun = errors.New("the server has restarted, or another one has taken its place")
+var (
+	errNewRun   = errors.New("the server has restarted, or another one has taken its place")
+	errPromoted = errors.New("the server has been promoted")
+)
 
 // meetAgain takes the answer to askInfo. A proxy or a client may carry a connection over to a new run. That ends the
 // connection, because only a greeting finds out all that the guard must know, such as whether the server is loading.
 func (c *conn) meetAgain(id wire.Identity, asked clock.Instant) {
-	n, runID := c.node, id.Run()
+	n, runID, promotion := c.node, id.Run(), wire.PromotionOf(id.Replication.Text)
 	switch {
 	case c.left != nil:
 	case runID != "" && runID != n.LatestRunID() && !n.Trusted:
 		c.leave(errNewRun)
+	case promotion != "" && promotion != c.greeting.Promotion.ID && !n.Trusted: // as after a greeting of a replica
+		c.leave(errPromoted)
 	default:
 		c.meet(id, asked, false)
+		if record := n.promotions.TakeRecord(); record != nil {
+			_ = n.Ask(record, n.Clock(), func(wire.Value, error) {}) // if it fails, the next Locker stores a later one
+		}
 	}
 }
 
@@ -178,7 +186,7 @@ func (c *conn) meetAgain(id wire.Identity, asked clock.Instant) {
 // fails all other calls meanwhile. Unlike [conn.drain], this needs no deadline, which a tunnel may ignore. Queued calls and restores
 // are waiting for the next connection, so it waits no longer for a distant server, and not at all in a busy process.
 func (c *conn) awaitReleases(s connState) {
-	if s.err == errNewRun && s.open > 0 && c.node.Pulse.Delay() == 0 {
+	if (s.err == errNewRun || s.err == errPromoted) && s.open > 0 && c.node.Pulse.Delay() == 0 {
 		time.Sleep(pulse.Period)
 	}
 }
@@ -202,7 +210,7 @@ func (c *conn) meet(id wire.Identity, asked clock.Instant, greeting bool) {
 	isStillReplica := !greeting && id.Role() == "" && n.replica.Load()
 	told := false
 	if !id.IsReplica() && !isStillReplica {
-		accepted, unfit := n.Hooks.Met(info, err, asked)
+		accepted, unfit := n.Hooks.Met(info, err, asked, c.greeting.Promotion.Over)
 		told = accepted || n.Trusted
 		n.setUnfit(unfit)
 	}

@@ -56,10 +56,11 @@ type Hooks struct {
 	// cannot say now who it is. Then the server's replies are not Known, and it is asked again.
 	// After a greeting, and while Met returns false, the reply to INFO persistence follows in info.
 	// If the server was asked for its role, the start of its master_replid comes last.
+	// promoted is when the server has become a primary, at the latest, or zero; see handshake.Promotion.
 	// Met comes after all answers of the former connection, and before any Take for the
 	// new one. The node is up by then. It is not called for a replica.
 	// unfit says why the server cannot vote, if that lies with the server. It lasts until the next call.
-	Met func(info string, err error, sent clock.Instant) (told bool, unfit error)
+	Met func(info string, err error, sent, promoted clock.Instant) (told bool, unfit error)
 
 	// Changed and Log report the node's health, as health.go explains. err says why the node is not up. If err is nil,
 	// the node is up again, and down says for how long it was not.
@@ -82,6 +83,8 @@ type Node struct {
 	client   *opaque.Client // with Over and Beside
 	tracker  *tracker       // with Beside
 	suspects suspects       // with a bridge; see lane.go
+
+	promotions handshake.Promotions
 
 	wake   chan struct{} // 1 place; see rouse
 	exited chan struct{} // closed by the worker as its last act
@@ -140,6 +143,7 @@ func Open(o Options, settings *redis.Options) *Node {
 	o.Scripts = append(slices.Clip(o.Scripts), wire.WakingProbe, wire.WriteProbe)
 	o.Dates, o.Memory = cmp.Or(o.Dates, new(slotdate.Book)), cmp.Or(o.Memory, new(eviction.Book))
 	n := &Node{Options: o, settings: settings, wake: make(chan struct{}, 1), exited: make(chan struct{})}
+	n.promotions.IsUrgent = func() bool { return n.isWatched() && n.LatestRunID() != "" }
 	n.oldest.Store(int64(never))
 	n.errSlow = wire.NoAnswerWithin(o.Timeout)
 	n.life, n.endLife = context.WithCancel(context.Background())
@@ -166,7 +170,7 @@ func Beside(o Options, settings *redis.Options, client *redis.Client) *Node {
 func (n *Node) greeter() handshake.Greeter {
 	return handshake.Greeter{
 		Settings: n.settings, Pulse: n.Pulse, Scripts: slices.DeleteFunc(slices.Clone(n.Scripts), n.isLoadedLater),
-		Release: n.Release, Prefix: n.Prefix, Trusted: n.Trusted,
+		Release: n.Release, Prefix: n.Prefix, Trusted: n.Trusted, Promotions: &n.promotions,
 	}
 }
 

@@ -36,10 +36,14 @@ func (b *Book) Saw(t Topology, now clock.Instant) {
 	if b.abandoned {
 		return
 	}
-	if b.dates == nil {
+	isFirst := b.dates == nil
+	if isFirst {
 		b.firstLook = now
 	}
 	b.dates = b.dates.next(t, now.Ago(b.firstLook))
+	if isFirst {
+		b.dates.allowForPromotions(t, now)
+	}
 }
 
 // Voted records which run has answered for a slot. If the latest discovery found another run owning the slot, the slot has no

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -80,6 +81,22 @@ func (d *dates) next(t Topology, now moment) *dates {
 		}
 	}
 	return next
+}
+
+// allowForPromotions makes the dates of the first look no earlier than the failovers before it, which may have lost keys. If any
+// primary has ever exported keys, a slot may have belonged to another shard during such a failover.
+func (d *dates) allowForPromotions(t Topology, firstLook clock.Instant) {
+	mayHaveMoved := slices.ContainsFunc(t.Primaries, func(p Primary) bool { return p.hasEverExported() })
+	for i, p := range t.Primaries {
+		if p.Promoted == (clock.Instant{}) {
+			continue
+		}
+		for slot, owner := range d.ownerOf[:] {
+			if int(owner) == i || mayHaveMoved {
+				d.dateOf[slot] = max(d.dateOf[slot], p.Promoted.Ago(firstLook))
+			}
+		}
+	}
 }
 
 // assign gives a slot to the owner that the caller will append to d.owners next.

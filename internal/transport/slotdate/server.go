@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -19,6 +20,8 @@ type Primary struct {
 	Server
 	Name  string // the server's ID in the Cluster; unlike its Run, the ID outlasts a restart
 	Slots []Range
+
+	Promoted clock.Instant // when its promotion was over, at the latest; zero if there was none
 }
 
 // Range is the slots from First to Last, both included.

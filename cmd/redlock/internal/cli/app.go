@@ -77,6 +77,11 @@ func (a *App) WithNodes(f WithNodesFunc, opts ...redlock.Option) error {
 	return err
 }
 
+// Open opens a Locker as all commands use it.
+func (a *App) Open(s Settings, opts ...redlock.Option) (*redlock.Locker, error) {
+	return s.Open(append(opts, a.intactLine(), seam.WithLongerPause.(redlock.Option))...)
+}
+
 // patienceAtEnd is how long Close waits. Healthy nodes need a moment, others may hang.
 const patienceAtEnd = 100 * time.Millisecond
 

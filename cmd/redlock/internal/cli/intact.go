@@ -10,8 +10,8 @@ import (
 	"github.com/redlock-go/redlock/internal/seam"
 )
 
-// Open opens a Locker whose errors offer redlock intact, with the flags by which this run has reached its nodes.
-func (a *App) Open(s Settings, opts ...redlock.Option) (*redlock.Locker, error) {
+// intactLine makes errors offer redlock intact, with the flags by which this run has reached its nodes.
+func (a *App) intactLine() redlock.Option {
 	var flags string // none has a password, which --nodes refuses
 	a.Nodes.set.VisitAll(func(f *pflag.Flag) {
 		switch {
@@ -25,5 +25,5 @@ func (a *App) Open(s Settings, opts ...redlock.Option) (*redlock.Locker, error) 
 		}
 	})
 	line := func(codes []string) string { return "redlock intact " + strings.Join(codes, " ") + flags }
-	return s.Open(append(opts, seam.WithIntactLine(line).(redlock.Option))...)
+	return seam.WithIntactLine(line).(redlock.Option)
 }

@@ -18,10 +18,9 @@ type Pause struct {
 
 // Option returns the option by which a Locker announces a pause to p. tell then gets the line for people.
 func (p *Pause) Option(tell func(line string)) redlock.Option {
-	return seam.OnPause(func(left time.Duration, advice string) {
+	return seam.OnPause(func(left time.Duration, until string) {
 		p.end.Store(new(time.Now().Add(left)))
-		tell(fmt.Sprintf("redlock: new locks must wait %v, until Redis has run for one --ttl (or --max-ttl): it has just "+
-			"started or failed over, and may have forgotten locks that are still held%s", phrase.Duration(left.Round(time.Second)), advice))
+		tell(fmt.Sprintf("redlock: new locks must wait %v, %s", phrase.Duration(left.Round(time.Second)), until))
 	}).(redlock.Option)
 }
 

@@ -50,6 +50,7 @@ type Cluster struct {
 	unanswered  atomic.Int32             // how many greetings have tried the scripts without an answer, or still await one
 	allowedKey  atomic.Pointer[string]   // the start of a key that the ACL allows, or nil; see [Cluster.noteAllowed]
 	witnesses   witnesses                // clients of single servers, kept to ask a former primary after a failover
+	promotions  promotions
 	reloads     reloader
 
 	publishing sync.Mutex // guards changes of topology and of the dates, so that a slow discovery cannot undo a newer one
@@ -60,7 +61,9 @@ type Cluster struct {
 
 // New returns a Cluster for the sender's client, which may turn out to lead to a single server. It sends nothing.
 func New(cfg Config, sender *pipeline.Sender) *Cluster {
-	return &Cluster{cfg: cfg, sender: sender, witnesses: witnesses{byRun: make(map[string]*redis.Client)}}
+	c := &Cluster{cfg: cfg, sender: sender, witnesses: witnesses{byRun: make(map[string]*redis.Client)}}
+	c.promotions.over = make(map[string]clock.Instant)
+	return c
 }
 
 func (c *Cluster) WasGreeted() bool { return c.wasGreeted.Load() }
@@ -143,6 +146,9 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 			refusal = c.tryWrite(ctx, found.youngest())
 		}
 		greeting.Identity = found.identity(refusal)
+		if !c.cfg.Trusted {
+			greeting.Promotion.Over = c.datePromotions(ctx, life, found)
+		}
 		if doubted := c.doubted.Load(); doubted != nil && !doubted.isLike(found) { // the change explains the unknown voter
 			c.doubted.Store(nil)
 		}

@@ -64,7 +64,10 @@ func (c *Cluster) noteDates(ctx context.Context, t *topology) bool {
 	}
 	up, seen := t.up(), slotdate.Topology{Degraded: t.isDegraded()}
 	for _, p := range up {
-		seen.Primaries = append(seen.Primaries, slotdate.Primary{Server: slotdate.ReadServer(p.info), Name: p.name, Slots: p.ranges()})
+		promoted, _ := c.promotionOf(p)
+		seen.Primaries = append(seen.Primaries, slotdate.Primary{
+			Server: slotdate.ReadServer(p.info), Name: p.name, Slots: p.ranges(), Promoted: promoted,
+		})
 	}
 	c.cfg.Dates.Saw(seen, c.cfg.Clock())
 

@@ -23,6 +23,8 @@ type Greeter struct {
 	Release  wire.Script   // the script that the greeting calls, to find out whether and how scripts work
 	Prefix   string        // the prefix of all keys, or ""; the call of Release uses it, as an ACL may forbid other keys
 	Trusted  bool          // the restart guard is off, so a restart of the server does not matter
+
+	Promotions *Promotions // must be set unless Trusted, or no server was promoted
 }
 
 // Greeting is what a greeting has found out.
@@ -32,6 +34,7 @@ type Greeting struct {
 	Asked     pulse.Moment // when the server was asked for its Identity
 	RoundTrip time.Duration
 	Scripting wire.Scripting
+	Promotion Promotion // zero if Greeter.Trusted
 
 	NeedsSection bool // the server tells its role, but not in answer to INFO without a section
 }
@@ -39,9 +42,9 @@ type Greeting struct {
 // SendFunc sends commands as one pipeline. If a reply is missing, it returns the earlier replies and the reason.
 type SendFunc func(commands ...[]any) ([]wire.Value, error)
 
-// Greet sends INFO, loads g.Scripts and tries g.Release. It fails if the server cannot identify itself at present. It
-// also fails if there is no way to call scripts, because a lock could then be neither renewed nor released. If send
-// has to log in first, it may reset result.Asked afterwards, so that the round trip excludes the login.
+// Greet sends INFO, loads g.Scripts, tries g.Release, and dates a promotion. It fails if the server cannot identify itself at
+// present. It also fails if there is no way to call scripts, because a lock could then be neither renewed nor released.
+// If send has to log in first, it may reset result.Asked afterwards, so that the round trip excludes the login.
 func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 	commands := [][]any{wire.InfoServer, wire.InfoPersistence, wire.InfoReplication}
 	if !g.Trusted {
@@ -60,7 +63,8 @@ func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 		}
 		return err
 	}
-	result.RoundTrip = g.Pulse.Moment().Latency(result.Asked)
+	heard := g.Pulse.Moment()
+	result.RoundTrip = heard.Latency(result.Asked)
 	result.Identity = wire.Identity{Server: replies[0], Persistence: replies[1], Replication: replies[2]}
 	if !g.Trusted {
 		result.takeDefaultInfo(replies[3])
@@ -77,7 +81,10 @@ func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 		load = cmp.Or(load, reply.Err())
 	}
 	result.Scripting, err = wire.ScriptingOf(load, replies[len(commands)].Err(), g.TryEval(send, trial))
-	return err
+	if err != nil {
+		return err
+	}
+	return g.datePromotion(send, result, heard.Clock)
 }
 
 // takeDefaultInfo records the reply to INFO without a section. It stands in for INFO replication if it alone tells the role,

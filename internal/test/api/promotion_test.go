@@ -1,0 +1,193 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/alicebob/miniredis/v2/server"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
+)
+
+const (
+	failoverKey = "redlock-greeting-failover"
+	oldUptime   = 1000
+)
+
+// oldServer is a node that has run for oldUptime seconds, and answers as a promoted primary once promote was called.
+type oldServer struct {
+	*world.Node
+	started     time.Time
+	replication atomic.Pointer[string]
+	replicas    string // the reply to CLIENT LIST, which is denied if this is ""
+	deniesKey   bool
+}
+
+func newOldServer(n *world.Node) *oldServer {
+	s := &oldServer{Node: n, started: time.Now().Add(-oldUptime * time.Second)}
+	s.replication.Store(new("role:slave\r\n"))
+	n.Record()
+	n.Answer(func(c *server.Peer, command string) bool {
+		about := fmt.Sprintf("run_id:%s\r\nuptime_in_seconds:%d\r\nserver_time_usec:%d\r\n",
+			n.RunID(), time.Now().Unix()-s.started.Unix(), time.Now().UnixMicro())
+		switch {
+		case command == "INFO server":
+			c.WriteBulk(about)
+		case command == "INFO", command == "INFO replication":
+			c.WriteBulk(about + *s.replication.Load())
+		case command == "CLIENT list type slave" && s.replicas != "":
+			c.WriteBulk(s.replicas)
+		case command == "CLIENT list type slave", strings.Contains(command, failoverKey) && s.deniesKey:
+			c.WriteError("NOPERM no permissions")
+		default:
+			return false
+		}
+		return true
+	})
+	return s
+}
+
+func (s *oldServer) promote(id string, more ...string) *oldServer {
+	s.replication.Store(new("role:master\r\nmaster_replid:" + id + "\r\nmaster_replid2:0001\r\n" + strings.Join(more, "")))
+	return s
+}
+
+// requireFirstLockAfter opens a Locker, and takes a lock for pauseTTL with it.
+func requireFirstLockAfter(w *world.World, want time.Duration) {
+	w.T.Helper()
+	begin, l := time.Now(), w.OpenNow(unlogged)
+	require.NoError(w.T, w.Hold(l, "orders", pauseTTL).Release(w.T.Context()))
+	requireTook(w.T, want, begin)
+	require.NoError(w.T, l.Close())
+}
+
+func TestANewLockerWaitsUntilAPromotedServerHasBeenThePrimaryForATTL(t *testing.T) {
+	const online, whole = "slave0:ip=b,port=1,state=online\r\n", pauseLength + time.Second
+	replica := func(age int, command string) string {
+		return fmt.Sprintf("id=7 addr=b:1 name= age=%d idle=0 flags=S cmd=%s user=default\n", age, command)
+	}
+	for name, c := range map[string]struct {
+		record, replicas, info string
+		deniesKey              bool
+		waits                  time.Duration
+		stores                 string
+	}{
+		"no record":                        {waits: whole, stores: "abcdef12 1000"},
+		"an old record":                    {record: "abcdef12 900", stores: "abcdef12 900"},
+		"a recent record":                  {record: "abcdef12 990", waits: whole - 10*time.Second, stores: "abcdef12 990"},
+		"the record of another promotion":  {record: "12abcdef 900", waits: whole, stores: "abcdef12 1000"},
+		"a record from the future":         {record: "abcdef12 1001", waits: whole, stores: "abcdef12 1000"},
+		"a damaged record":                 {record: "abcdef12 -9", waits: whole, stores: "abcdef12 1000"},
+		"an old replica":                   {replicas: replica(3, "replconf") + replica(101, "replconf"), stores: "abcdef12 900"},
+		"an old connection that now syncs": {replicas: replica(101, "psync"), waits: whole, stores: "abcdef12 1000"},
+		"no right to list a replica":       {info: online, waits: whole, stores: "abcdef12 1000"},
+		"no right to the key":              {deniesKey: true, info: online, replicas: replica(11, "replconf"), waits: whole - 10*time.Second},
+		"neither right, and no replica":    {deniesKey: true, waits: whole},
+		"neither right, and a replica":     {deniesKey: true, info: online},
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				s := newOldServer(w.Nodes[0]).promote("abcdef12", c.info)
+				s.replicas, s.deniesKey = c.replicas, c.deniesKey
+				if c.record != "" {
+					s.Store(failoverKey, c.record, 0)
+				}
+				requireFirstLockAfter(w, c.waits)
+				require.Equal(t, c.stores, s.Value(failoverKey))
+				require.Zero(t, s.TTL(failoverKey))
+			})
+		})
+	}
+}
+
+func TestAllLockersEndThePauseOfAFailoverAtTheSameInstant(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		newOldServer(w.Nodes[0]).promote("abcdef12")
+		time.Sleep(300 * time.Millisecond)
+		w.Open()
+		time.Sleep(5500 * time.Millisecond)
+		requireFirstLockAfter(w, pauseLength+time.Second-5800*time.Millisecond)
+		requireFirstLockAfter(w, 0)
+	})
+}
+
+func TestOnlyAPromotedServerIsAskedForARecordAndOnlyOnceByEachLocker(t *testing.T) {
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		plain, promoted := w.Nodes[0], newOldServer(w.Nodes[1]).promote("abcdef12")
+		plain.Record()
+		w.Open(redlock.WithRestartGuard(redlock.GuardOff))
+		require.Empty(t, promoted.Commands(failoverKey))
+
+		w.Open()
+		promoted.Cut()
+		time.Sleep(time.Minute)
+		require.Len(t, promoted.Commands(failoverKey), 2)
+		require.Empty(t, append(plain.Commands(failoverKey), plain.Commands("CLIENT list")...))
+	})
+}
+
+func TestAPromotionIsNoticedOnAConnectionThatOutlastsIt(t *testing.T) {
+	for name, before := range map[string]func(*oldServer){
+		"of a replica": func(*oldServer) {},
+		"of a declared primary that was demoted unseen": func(s *oldServer) {
+			s.promote("12345678").Store(intactKey, "12345678", 0)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				s := newOldServer(w.Nodes[0])
+				before(s)
+				l := w.Open()
+				_, _ = l.TryAcquire(t.Context(), "first", time.Hour)
+				time.Sleep(2 * time.Hour)
+				s.promote("abcdef12")
+				time.Sleep(15 * time.Second)
+				require.ErrorContains(t, requirePause(t, l), "may have failed over")
+			})
+		})
+	}
+}
+
+func TestAHolderRestoresItsKeyBeforeItStoresTheRecord(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		node := w.Nodes[0]
+		k := w.Hold(w.Open(), "orders", time.Minute)
+		node.RestartEmpty()
+		s := newOldServer(node).promote("abcdef12")
+		time.Sleep(2 * time.Second)
+		require.NoError(t, k.Err())
+		require.Regexp(t, `(?s)^[^\n]*orders.*\nSET `+failoverKey+` abcdef12 1000`,
+			strings.Join(slices.DeleteFunc(s.Commands(""), func(command string) bool {
+				return !strings.Contains(command, "orders") && !strings.Contains(command, failoverKey)
+			}), "\n"))
+	})
+}
+
+func TestThePauseAfterAFailoverIsToldAsAPossibilityAndADeclarationEndsIt(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		s := newOldServer(w.Nodes[0]).promote("abcdef12")
+		var book logbook
+		var withheld atomic.Int32
+		l := w.Open(redlock.WithLogger(book.logger()),
+			redlock.WithTrace(&redlock.Trace{VoteWithheld: func(string, string, error) { withheld.Add(1) }}))
+		w.Hold(l, "first", pauseTTL)
+		require.Contains(t, book.String(), "until Redis has been the primary for a TTL: it may have failed over")
+		require.NotContains(t, book.String(), "GuardOff")
+
+		err := requirePause(t, l)
+		require.ErrorContains(t, err, "may have failed over 20.4s ago")
+		require.ErrorContains(t, err, " abcdef12 ")
+		require.True(t, l.Stats().Nodes[0].Up, "as after a restart, the alerts see withheld votes, and no outage")
+		require.Positive(t, withheld.Load())
+
+		s.Store(intactKey, "abcdef12", 0)
+		time.Sleep(250 * time.Millisecond)
+		w.Hold(l, "orders", time.Hour)
+	})
+}

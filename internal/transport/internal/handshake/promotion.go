@@ -1,0 +1,151 @@
+package handshake
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// A replica that has been promoted may lack keys, although its uptime is long. INFO shows that it was promoted, but not when. So
+// Lockers keep a record on it (wire.FailoverKey): its master_replid, and an uptime at which its promotion was over. Each
+// promotion draws a new master_replid, so a record is true whoever writes it, and however late, and one that a replica has
+// carried to the next failover does not count there. A record has no TTL, because volatile-lru could then evict it.
+
+// Promotion is a server's change from a replica to a primary.
+type Promotion struct {
+	ID   string        // see wire.PromotionOf; "" if the server was never promoted
+	Over clock.Instant // when it was over, at the latest; zero if there was none, or if no Locker can ever date it
+}
+
+// Promotions remembers the latest promotion of one node for all its connections. It is safe for concurrent use.
+type Promotions struct {
+	// IsUrgent reports whether locks may be waiting to be restored on a new primary.
+	IsUrgent func() bool
+
+	latest atomic.Pointer[Promotion]
+	unsent atomic.Pointer[[]any]
+}
+
+// TakeRecord returns the command for a record that a greeting has had no time to store, or nil. It returns each only once.
+func (p *Promotions) TakeRecord() []any {
+	if set := p.unsent.Swap(nil); set != nil {
+		return *set
+	}
+	return nil
+}
+
+// datePromotion sets result.Promotion, if the greeting has found a promoted server. heard is when that has answered.
+func (g *Greeter) datePromotion(send SendFunc, result *Greeting, heard clock.Instant) (err error) {
+	info := result.Identity.Server.Text + "\r\n" + result.Identity.Replication.Text
+	id, known := wire.PromotionOf(info), g.Promotions
+	if id == "" || g.Trusted {
+		return nil
+	}
+	if latest := known.latest.Load(); latest != nil && latest.ID == id {
+		result.Promotion = *latest
+		return nil
+	}
+	server := Promoted{Info: info, Heard: heard, Key: g.Prefix + wire.FailoverKey, Send: send, MayList: true}
+	if known.IsUrgent() { // a holder has 2 s to restore its keys, and three more round trips would cost it distant ones
+		result.Promotion = Promotion{ID: id, Over: heard}
+		known.unsent.Store(new(server.record(uptimeIn(info))))
+	} else if result.Promotion, err = server.Date(); err != nil {
+		return err
+	}
+	known.latest.Store(new(result.Promotion))
+	return nil
+}
+
+// Promoted is a server that has told that it was promoted.
+type Promoted struct {
+	Info    string        // its reply to INFO, with the sections server and replication
+	Heard   clock.Instant // when that reply had arrived
+	Key     string        // of its record
+	Send    SendFunc
+	MayList bool // all commands of a pipeline reach the same server
+}
+
+// Date reads the server's record, or else stores one. It takes up to three round trips, and fails only if the server does not answer.
+func (s Promoted) Date() (Promotion, error) {
+	id, uptime := wire.PromotionOf(s.Info), uptimeIn(s.Info)
+	found, err := s.ask([]any{"get", s.Key})
+	if err != nil {
+		return Promotion{}, err
+	}
+	if text, isOfThis := strings.CutPrefix(found[0].Text, id+" "); isOfThis {
+		if recorded, err := strconv.ParseInt(text, 10, 64); err == nil && 0 <= recorded && recorded <= uptime {
+			return Promotion{id, s.after(recorded)}, nil
+		}
+	}
+	over, isListed, err := s.dateByReplicas()
+	refusal := found[0].Err()
+	if err == nil && refusal == nil {
+		if found, err = s.ask(s.record(over)); err == nil {
+			refusal = found[0].Err()
+		}
+	}
+	if wire.IsLasting(refusal) && !isListed && strings.Contains(s.Info, ",state=online") {
+		// Each new process would find this promotion just over, and it shows for as long as the server has a replica.
+		return Promotion{ID: id}, err
+	}
+	return Promotion{id, s.after(over)}, err
+}
+
+// replicaAge matches the age of a connection in CLIENT LIST whose replica has finished its SYNC. Until then, a connection can be
+// older than the promotion.
+var replicaAge = regexp.MustCompile(`(?m) age=(\d+) .* cmd=replconf\b`)
+
+// dateByReplicas returns an uptime at which the promotion was over. A promotion disconnects all replicas, so it is older than the
+// connection of each. isListed is false if the server does not show those.
+func (s Promoted) dateByReplicas() (over int64, isListed bool, err error) {
+	over = uptimeIn(s.Info)
+	if !s.MayList {
+		return over, false, nil
+	}
+	// INFO comes last. With an earlier uptime, the promotion would look older than it is.
+	replies, err := s.ask([]any{"client", "list", "type", "slave"}, wire.InfoServer, wire.InfoReplication)
+	if err != nil || replies[0].Kind != wire.Text {
+		return over, false, err
+	}
+	if wire.PromotionOf(replies[2].Text) == wire.PromotionOf(s.Info) && wire.RunOf(replies[1].Text) == wire.RunOf(s.Info) {
+		for _, match := range replicaAge.FindAllStringSubmatch(replies[0].Text, -1) {
+			age, _ := strconv.ParseInt(match[1], 10, 32)
+			over = min(over, max(0, uptimeIn(replies[1].Text)-age+1))
+		}
+	}
+	return over, true, nil
+}
+
+// ask sends a pipeline. If a hook of the client refuses it, the only reply is that of an ACL that denies it.
+func (s Promoted) ask(commands ...[]any) ([]wire.Value, error) {
+	replies, err := s.Send(commands...)
+	if pipeline.IsHookError(err) {
+		return []wire.Value{keyDenied}, nil
+	}
+	return replies, err
+}
+
+func (s Promoted) record(over int64) []any {
+	return []any{"set", s.Key, fmt.Sprintf("%s %d", wire.PromotionOf(s.Info), over)}
+}
+
+// after returns when the server's uptime has grown beyond this one, or will. The uptime grows with each full second of the time
+// of day. All Lockers must find the same instant, or instances that wait with the same tick would run it one after the other.
+func (s Promoted) after(uptime int64) clock.Instant {
+	const longest = 10 * 365 * 24 * 60 * 60 // far from an overflow
+	micros, _ := strconv.ParseInt(wire.InfoField(s.Info, "server_time_usec"), 10, 64)
+	seconds := min(uptimeIn(s.Info)-uptime, longest) - 1
+	return s.Heard.Add(-time.Duration(seconds)*time.Second - time.Duration(max(0, micros)%1e6)*time.Microsecond)
+}
+
+func uptimeIn(info string) int64 {
+	seconds, _ := strconv.ParseInt(wire.InfoField(info, "uptime_in_seconds"), 10, 64)
+	return max(0, seconds)
+}
