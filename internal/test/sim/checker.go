@@ -101,6 +101,8 @@ type checker struct {
 	firstRuns  map[int]map[int]int   // by client and node: the node's restarts when the present Locker first greeted it
 	violations []Violation
 	mistakes   mistakes
+
+	declaredUntil time.Time // the start that has ended the latest declaration; far ahead while that holds
 }
 
 func newChecker(p plan, log *eventLog) *checker {

@@ -59,6 +59,10 @@
 //	hidden restart       … and restart behind proxies that keep the connections
 //	full socket          all nodes crash and restart while the holder's releases fill its sockets (fullsocket.go)
 //	stopped holder       the holder stands still through a restart and a rival's lock, and releases as it wakes
+//	true declaration     restarted nodes lack no lock, and an operator declares them intact (declarations.go)
+//	false declaration    … although they have lost the key of a live holder
+//	declared absence     … or of one that is cut off; the library fails its variant "declared apart"
+//	stale declaration    declared nodes restart under such a holder, and load the former declaration from a snapshot
 //
 // Half of the seeds play these episodes under GuardBrief, where a restore races with the rivals: both kinds of power
 // cuts, stale snapshots, readiness probe, hidden restart, full socket and stopped holder.
@@ -103,11 +107,12 @@
 //   - A quorum loses its fence numbers. Then the next fence need not be larger.
 //   - Under GuardBrief, a holder is cut off or stopped, or a readiness probe hides restarted nodes. Then a new
 //     Locker may get a key before its holder is told.
+//   - A holder is cut off, and nodes that have lost its key are declared intact. The same holds then, until their next start.
 //   - Clients are wrapped, so their connections cannot be reset. Then a late command may lock a free key,
 //     or shorten a lock that was resumed with KeepToken.
 //
-// Under GuardAuto and GuardStrict no restart excuses two holders. Among random faults any nodes may restart without
-// their data at any time, also the only one, or all of them together.
+// Under GuardAuto and GuardStrict no other restart excuses two holders. Among random faults any nodes may restart
+// without their data at any time, also the only one, or all of them together.
 //
 // # Same seed, same run
 //

@@ -71,6 +71,11 @@ var extraPlots = []plot{
 	{"hidden restart", 40, eitherGuard((*plan).ownSockets), (*episode).hiddenRestart},
 	{"full socket", 60, eitherGuard((*plan).smallSockets), (*episode).fullSocket},
 	{"stopped holder", 100, eitherGuard((*plan).onePermit), (*episode).stoppedHolder},
+	{"true declaration", 50, (*plan).onePermit, (*episode).trueDeclaration},
+	{"false declaration", 50, (*plan).onePermit, (*episode).falseDeclaration},
+	{"declared absence", 20, (*plan).onePermit, (*episode).declaredTogether},
+	{"declared apart", 0, (*plan).onePermit, (*episode).declaredApart}, // fails, see there
+	{"stale declaration", 30, (*plan).startAnew, (*episode).staleDeclaration},
 }
 
 // drawPlots draws the plot of a seed and its extra plots, unless part names one of them.

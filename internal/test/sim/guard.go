@@ -30,6 +30,9 @@ func (c *checker) starts() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.started = time.Now()
+	if c.declaredUntil.After(c.started) {
+		c.declaredUntil = c.started
+	}
 }
 
 // opens notes that a client has a new Locker, which has not met any node.
@@ -53,8 +56,8 @@ func (c *checker) greets(client int, n *node) {
 }
 
 // pauseLeft returns how much longer than usual a call from begin on may take while a node is young. By default only
-// the calls of a new Locker wait, and their wait limit then begins anew. Under GuardBrief all calls wait for the grace
-// period. The guard counts no time that the machine has slept.
+// the calls of a new Locker wait, and their wait limit then begins anew. Under GuardBrief, and for declared nodes, all
+// calls wait for the grace period. The guard counts no time that the machine has slept.
 func (c *checker) pauseLeft(l *locker, begin time.Time, wait time.Duration) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -64,15 +67,22 @@ func (c *checker) pauseLeft(l *locker, begin time.Time, wait time.Duration) time
 	slept := stretched(l.machine.missed(), c.plan.lag())
 	started := c.started.Add(uptimeGrain + slept)
 	young := started.Add(stretched(c.plan.window(), c.plan.lag())).Sub(begin)
+	var first time.Duration
 	if !c.plan.brief {
 		limit := c.opened[l.id].Add(stretched(longestPause, c.plan.lag()) + slept)
-		return max(0, min(young, limit.Sub(begin)))
+		first = max(0, min(young, limit.Sub(begin)))
+	}
+	if !c.isBrief(begin) {
+		return first
 	}
 	if met := c.met[l.id].Add(slept); met.After(started) { // the node may have been loading or hidden until then
 		started = met
 	}
-	return max(0, min(young, max(wait, started.Sub(begin))+grace))
+	return max(first, min(young, max(wait, started.Sub(begin))+grace))
 }
+
+// isBrief reports whether a call from begin on may find the nodes judged as under GuardBrief. c.mu is held.
+func (c *checker) isBrief(begin time.Time) bool { return c.plan.brief || begin.Before(c.declaredUntil) }
 
 // reserves notes that the keys of o must not be granted before the end of its MinHold.
 func (c *checker) reserves(o *operation, end time.Time) {
@@ -83,14 +93,14 @@ func (c *checker) reserves(o *operation, end time.Time) {
 	}
 }
 
-// overlooks allows a second holder beside o under GuardBrief, because o is about to miss the grace period after a
-// restart. The other guards have no such excuse.
+// overlooks allows a second holder beside o under GuardBrief or after a declaration, because o is about to miss the grace
+// period after a restart. The other guards have no such excuse.
 func (c *checker) overlooks(o *operation) {
-	if !c.plan.brief {
-		return
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if !c.isBrief(time.Now()) {
+		return
+	}
 	c.unlist(o)
 	c.overlooked = append(c.overlooked, o)
 }

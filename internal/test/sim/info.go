@@ -36,7 +36,7 @@ func (n *node) info(sections []string) any {
 		text += fmt.Sprintf("server_time_usec:%d\r\n", now.UnixMicro())
 	}
 	if len(sections) == 0 || sections[0] == "replication" {
-		text += "role:master\r\n"
+		text += "role:master\r\nmaster_replid:" + n.replicationID() + "\r\n"
 	}
 	switch n.report {
 	case noRunID:
@@ -46,6 +46,9 @@ func (n *node) info(sections []string) any {
 	}
 	return text + fmt.Sprintf("run_id:%020x%020x\r\n", n.id+1, n.restarts+1)
 }
+
+// replicationID is the master_replid. Its first eight digits, the code for a declaration, differ by node and run.
+func (n *node) replicationID() string { return fmt.Sprintf("%02x%06x%032x", n.id+1, n.restarts+1, 0) }
 
 // persistence is that section of INFO.
 func (n *node) persistence() string {

@@ -68,7 +68,7 @@ func (e *episode) powerCut() {
 		return o.lock.Validity() < down+stagger+grace+time.Second
 	})
 	e.cutPower(down)
-	e.awaitFreeKey()
+	e.awaitFreeKey(e.plan.pause())
 	time.Sleep(grace)
 	for _, o := range lasting {
 		e.check.lives(o)
@@ -155,10 +155,10 @@ func (e *episode) callAcross(o *operation, down time.Duration) {
 	time.Sleep(lead + time.Nanosecond)
 }
 
-// awaitFreeKey makes the bystander ask for a free key from the start of the last node on. A new
+// awaitFreeKey makes the bystander ask for a free key from now on, which it must get after pause. A new
 // process must get it at its first call. An old one may first have to find out that the nodes are back.
-func (e *episode) awaitFreeKey() {
-	l, begin, limit := e.bystander, time.Now(), stretched(e.plan.pause(), e.plan.lag())+time.Second
+func (e *episode) awaitFreeKey(pause time.Duration) {
+	l, begin, limit := e.bystander, time.Now(), stretched(pause, e.plan.lag())+time.Second
 	fresh := chance(e.rng, 0.5)
 	if !fresh {
 		limit += probeMax + e.plan.clientTimeout()
