@@ -63,6 +63,7 @@
 //	false declaration    … although they have lost the key of a live holder
 //	declared absence     … or of one that is cut off; the library fails its variant "declared apart"
 //	stale declaration    declared nodes restart under such a holder, and load the former declaration from a snapshot
+//	lossy failover       old replicas that lack the key of such a holder take over, and new processes ask for it (failover.go)
 //
 // Half of the seeds play these episodes under GuardBrief, where a restore races with the rivals: both kinds of power
 // cuts, stale snapshots, readiness probe, hidden restart, full socket and stopped holder.

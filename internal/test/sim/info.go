@@ -36,7 +36,7 @@ func (n *node) info(sections []string) any {
 		text += fmt.Sprintf("server_time_usec:%d\r\n", now.UnixMicro())
 	}
 	if len(sections) == 0 || sections[0] == "replication" {
-		text += "role:master\r\nmaster_replid:" + n.replicationID() + "\r\n"
+		text += n.replication()
 	}
 	switch n.report {
 	case noRunID:
@@ -45,6 +45,15 @@ func (n *node) info(sections []string) any {
 		return words.Error("NOPERM this user has no permissions to run the 'info' command")
 	}
 	return text + fmt.Sprintf("run_id:%020x%020x\r\n", n.id+1, n.restarts+1)
+}
+
+// replication is that section of INFO.
+func (n *node) replication() string {
+	former := 0
+	if n.isPromoted {
+		former = n.restarts
+	}
+	return fmt.Sprintf("role:master\r\nmaster_replid:%s\r\nmaster_replid2:%040x\r\n", n.replicationID(), former)
 }
 
 // replicationID is the master_replid. Its first eight digits, the code for a declaration, differ by node and run.

@@ -50,6 +50,8 @@ type node struct {
 	written   bool      // the present command has written something
 	report    report
 
+	isPromoted bool // it was a replica
+
 	subscribers map[string][]*session // by channel
 	published   []wakeUp              // by the present command
 	executing   string                // the waiting list of the present command
@@ -202,6 +204,10 @@ func (n *node) run(s *session, args []string) words.Value {
 	switch strings.ToUpper(args[0]) {
 	case "INFO":
 		return s.reply(valueOf(n.info(args[1:])))
+	case "CLIENT":
+		if strings.EqualFold(args[1], "list") { // it has no replicas
+			return s.reply(valueOf(""))
+		}
 	case "SCRIPT":
 		if strings.EqualFold(args[1], "load") {
 			return s.reply(n.load(args[2]))

@@ -59,6 +59,7 @@ func (n *node) restart() {
 		return
 	}
 	n.restarts++
+	n.isPromoted = false
 	n.started, n.loaded = n.clock.now(), len(n.data.Keys())
 	n.forgetScripts()
 }

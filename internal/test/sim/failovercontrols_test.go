@@ -1,0 +1,24 @@
+package sim
+
+// failoverControls break the record that tells new Lockers of a failover.
+var failoverControls = []control{
+	{name: "a failover has no record", rule: OneHolder, episode: "lossy failover", mutations: []mutation{{
+		"internal/transport/internal/handshake/promotion.go",
+		`if id == "" || g.Trusted {`,
+		"if true {",
+	}, {
+		"internal/transport/node/identity.go", // or each INFO would end the connection
+		`case promotion != "" && `,
+		`case false && promotion != "" && `,
+	}}},
+	{name: "the record of a former failover counts", rule: OneHolder, episode: "lossy failover", mutations: []mutation{{
+		"internal/transport/internal/handshake/promotion.go",
+		`text, isOfThis := strings.CutPrefix(found[0].Text, id+" ")`,
+		`_, text, isOfThis := strings.Cut(found[0].Text, " ")`,
+	}}},
+	{name: "each Locker dates a failover anew", rule: FreeIsGranted, episode: "lossy failover", mutations: []mutation{{
+		"internal/transport/internal/handshake/promotion.go",
+		"; isOfThis {",
+		"; isOfThis && false {",
+	}}},
+}
