@@ -4,6 +4,6 @@ import "github.com/redlock-go/redlock/internal/clock"
 
 // Identify passes on a node's reply to INFO, as its worker does.
 func (s *Set) Identify(i int, reply string, sent clock.Instant) (told bool) {
-	told, _ = s.identify(s.nodes[i], reply, nil, sent)
+	told, _ = s.identify(s.nodes[i], reply, nil, sent, clock.Instant{})
 	return told
 }

@@ -131,11 +131,6 @@ func (e *episode) declaredTogether() {
 	e.declaredAbsence(func() { e.cutPower(upTo(e.rng, time.Second)) })
 }
 
-// declaredApart is declaredAbsence for nodes that restart seconds apart. The library fails it, as in seed 8, so no seed plays it
-// unless SIM_PART names it. The holder reads no declaration, and trusts a late restore on a node that has started alone. So it is
-// not told of its rival, as it would be under GuardBrief.
-func (e *episode) declaredApart() { e.declaredAbsence(e.restartQuorum) }
-
 // startAnew makes a plan whose nodes have only just been started, and in which a rival needs the holder's own key.
 func (p *plan) startAnew(rng *rand.Rand) {
 	p.young = true

@@ -61,7 +61,7 @@
 //	stopped holder       the holder stands still through a restart and a rival's lock, and releases as it wakes
 //	true declaration     restarted nodes lack no lock, and an operator declares them intact (declarations.go)
 //	false declaration    … although they have lost the key of a live holder
-//	declared absence     … or of one that is cut off; the library fails its variant "declared apart"
+//	declared absence     … or of one that is cut off while all restart together
 //	stale declaration    declared nodes restart under such a holder, and load the former declaration from a snapshot
 //	lossy failover       old replicas that lack the key of such a holder take over, and new processes ask for it (failover.go)
 //

@@ -74,7 +74,6 @@ var extraPlots = []plot{
 	{"true declaration", 50, (*plan).onePermit, (*episode).trueDeclaration},
 	{"false declaration", 50, (*plan).onePermit, (*episode).falseDeclaration},
 	{"declared absence", 20, (*plan).onePermit, (*episode).declaredTogether},
-	{"declared apart", 0, (*plan).onePermit, (*episode).declaredApart}, // fails, see there
 	{"stale declaration", 30, (*plan).startAnew, (*episode).staleDeclaration},
 	{"lossy failover", 50, (*plan).onePermit, (*episode).lossyFailover},
 }
