@@ -67,7 +67,7 @@ func Parse(urls []string, nodeTimeout time.Duration) ([]Node, error) {
 	if err := RefusePartialTLS(urls); err != nil {
 		return nil, fmt.Errorf("redlock: urls: %w", err)
 	}
-	return nodes, checkDistinct(places, phrase.Node)
+	return nodes, checkDistinct(places, phrase.Node, false)
 }
 
 // AsksForTLS reports whether the name of a node has a scheme for TLS.
@@ -187,18 +187,18 @@ func NamesOf(clients []redis.UniversalClient) ([]string, error) {
 			names[i], addrs[i] = Name(single.Options().Addr), []string{single.Options().Addr}
 		}
 	}
-	return names, checkDistinct(addrs, func(i int) string { return fmt.Sprintf("clients[%d]", i) })
+	return names, checkDistinct(addrs, func(i int) string { return fmt.Sprintf("clients[%d]", i) }, true)
 }
 
 // checkDistinct refuses the same host and port given twice, even with different database numbers,
 // because one server must not vote twice. addrs has those that are known of each node.
-func checkDistinct(addrs [][]string, nameOf func(i int) string) error {
+func checkDistinct(addrs [][]string, nameOf func(i int) string, areUnparsed bool) error {
 	seen := make(map[string]int)
 	for i := range addrs {
 		for _, addr := range addrs[i] {
 			addr = Canonical(addr)
 			if j, ok := seen[addr]; ok && j != i {
-				if wire.MayHoldLogin(addr) {
+				if areUnparsed && wire.MayHoldLogin(addr) {
 					addr = "at the same address"
 				}
 				return fmt.Errorf("redlock: %s and %s: both are %s; each must be an independent node", nameOf(j), nameOf(i), Name(addr))
