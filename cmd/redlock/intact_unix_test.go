@@ -1,0 +1,81 @@
+//go:build unix
+
+package main
+
+import (
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
+	longtests "github.com/redlock-go/redlock/internal/test/long" // the package has a constant named long
+	"github.com/redlock-go/redlock/internal/test/need"
+	"github.com/redlock-go/redlock/internal/test/redistest"
+)
+
+func TestIntactLineOfAnErrorCanBePastedWithTLSAndARestrictedUser(t *testing.T) {
+	longtests.Test(t)
+	t.Parallel()
+	rule := regexp.MustCompile(`(?m)^ACL SETUSER (locks .*)$`).FindStringSubmatch(readPage(t, "docs/nodes.md"))
+	require.NotNil(t, rule)
+	user := strings.Fields("--user " + strings.Replace(rule[1], "~*", "~app:* ~{app:*", 1))
+	for _, shell := range [][]string{{"sh", "-c"}, {"pwsh", "-NoProfile", "-NonInteractive", "-Command"}} {
+		t.Run(shell[0], func(t *testing.T) {
+			if _, err := exec.LookPath(shell[0]); err != nil {
+				t.Skip(err)
+			}
+			t.Parallel()
+			pair := redistest.CertificateForTest(t, "nodes.example")
+			var nodes []string
+			for range 3 {
+				server, addr := redistest.TLSForTest(t, pair, user...)
+				require.NoError(t, server.Kill())
+				require.NoError(t, server.Restart())
+				nodes = append(nodes, "rediss://"+addr+"/3")
+			}
+			dir := t.TempDir()
+			authority := filepath.Join(dir, "our $authority.pem") // each shell needs quotes for it
+			require.NoError(t, os.Symlink(pair.Cert, authority))
+			require.NoError(t, os.Symlink(roletest.Program(), filepath.Join(dir, "redlock")))
+			i := invocation{env: map[string]string{"REDLOCK_USERNAME": "locks", "REDLOCK_PASSWORD": "secret"}}
+			acquire := []string{
+				"acquire", "job", "--ttl", "1h", "--nodes", strings.Join(nodes, ","), "--prefix", "app:", "--node-timeout", "20s",
+				"--cacert", authority, "--cert", pair.Cert, "--key", pair.Key, "--sni", "nodes.example",
+			}
+
+			line := offeredLine(t, i.run(t, acquire...))
+			require.NotContains(t, line, "secret")
+			pasted := exec.CommandContext(t.Context(), shell[0], append(shell[1:], line)...)
+			pasted.Env = append(redlockCommand("", "").Env, "REDLOCK_USERNAME=locks", "REDLOCK_PASSWORD=secret",
+				"PATH="+dir+":"+os.Getenv("PATH"), "POWERSHELL_TELEMETRY_OPTOUT=1", "POWERSHELL_UPDATECHECK=Off")
+			output, err := pasted.CombinedOutput()
+			require.NoError(t, err, "%s\n%s", line, output)
+			require.Equal(t, 3, strings.Count(string(output), "declared intact"), "%s\n%s", line, output)
+			got := i.run(t, acquire...)
+			require.Zero(t, got.status, got.err)
+		})
+	}
+}
+
+func TestTheManualsLineForTestsDeclaresItsServer(t *testing.T) {
+	t.Parallel()
+	need.Program(t, "redis-cli")
+	lines := regexp.MustCompile(`(?m)^redis-cli .*`+intactKey+`.*$`).FindAllString(readPage(t, "docs/use.md"), -1)
+	require.Len(t, lines, 1)
+	server := redistest.FreshForTest(t, 1)[0]
+	_, port, err := net.SplitHostPort(server.Addr())
+	require.NoError(t, err)
+	job := []string{"run", "job", "--ttl", "10m", "--", roletest.Program(), "0"}
+	offeredLine(t, runRedlock(t, server.URL(), "exit", job...))
+
+	output, err := exec.CommandContext(t.Context(), "sh", "-c", "alias redis-cli='redis-cli -p "+port+"'\n"+lines[0]).CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	require.Equal(t, "OK\n", string(output))
+	require.Equal(t, outcome{}, runRedlock(t, server.URL(), "exit", job...))
+}
