@@ -1,12 +1,14 @@
 package promises
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
 // The tests in this file store data that the latest release does not write, but that nodes may still have.
@@ -43,4 +45,26 @@ func TestFencesUnderTheShortNameAreContinued(t *testing.T) {
 		require.NoError(t, err, key)
 		require.Greater(t, lock.Fence(), last, key)
 	}
+}
+
+// Operators and their scripts write declarations too. No server can be given its id, so the test puts that in.
+func TestDeclarationsAreReadInEachForm(t *testing.T) {
+	t.Parallel()
+	n := connect(t, redistest.FreshForTest(t, 1))
+	id := n.clients[0].InfoMap(t.Context(), "replication").Item("Replication", "master_replid")
+	require.Len(t, id, 40)
+	ofServer := strings.NewReplacer("3f9c01d2e85b7a6c40d19f23b8e7c5a1d0946f7b", id, "3f9c01d2", id[:8])
+	acquire := func(prefix, value string) error {
+		n.store(t, "SET", prefix+"redlock-greeting-intact", ofServer.Replace(value))
+		l := n.open(t, redlock.WithNodeTimeout(30*time.Second), redlock.WithKeyPrefix(prefix))
+		_, err := l.TryAcquire(t.Context(), "orders", time.Hour)
+		return err
+	}
+	require.ErrorIs(t, acquire("others:", "b7e4a650,0c55d1e9"), redlock.ErrNoQuorum)
+	require.NoError(t, acquire("", "3f9c01d2"))
+	require.NoError(t, acquire("list:", "b7e4a650,3f9c01d2,0c55d1e9"))
+	require.NoError(t, acquire("info:", "# Replication\r\nrole:master\r\nconnected_slaves:0\r\n"+
+		"master_failover_state:no-failover\r\nmaster_replid:3f9c01d2e85b7a6c40d19f23b8e7c5a1d0946f7b\r\n"+
+		"master_replid2:0000000000000000000000000000000000000000\r\nmaster_repl_offset:0\r\nsecond_repl_offset:-1\r\n"+
+		"repl_backlog_active:0\r\nrepl_backlog_size:1048576\r\nrepl_backlog_first_byte_offset:0\r\nrepl_backlog_histlen:0\r\n"))
 }
