@@ -94,11 +94,21 @@ case $* in
 "primary role") printf 'master\n7\n' ;;
 "replica role") if grep -q failover calls; then echo master; else printf 'slave\nhost\n1\nconnected\n7\n'; fi ;;
 *get-master*) grep -c failover calls || true ;;
+"primary info") printf 'uptime_in_seconds:%s\r\nmaster_replid:%s\r\n' "${UPTIME-9999}" "${FORMER_ID-aaaaaaaa11}" ;;
+*"sentinel master"*) printf 'role-reported\nmaster\nrole-reported-time\n%s\n' "${ROLE_MILLIS-9999000}" ;;
+"replica info replication")
+  printf 'master_replid:bbbbbbbb22\r\nmaster_replid2:%s\r\nsecond_repl_offset:%s\r\n' "${ID2-aaaaaaaa11}" "${OFFSET2-8}" ;;
 esac
 `
 
 // upsetFailover runs the manual's script with fakeCLI, and returns its calls. upset finds the script's process in $SCRIPT.
 func upsetFailover(t *testing.T, shell, step, upset string) (calls string, err error) {
+	calls, _, err = upsetFailoverWith(t, nil, shell, step, upset)
+	return calls, err
+}
+
+// upsetFailoverWith is upsetFailover with further variables, and also returns the script's output.
+func upsetFailoverWith(t *testing.T, env []string, shell, step, upset string) (calls, output string, err error) {
 	need.Program(t, "env", "--default-signal", shell, "-c", "true")
 	dir := t.TempDir()
 	// The shell writes the program, because a file that this process has open may be busy in a child of another test.
@@ -109,10 +119,11 @@ func upsetFailover(t *testing.T, shell, step, upset string) (calls string, err e
 		"PATH=" + dir + ":" + os.Getenv("PATH"), "FAKE=" + fakeCLI, "STEP=" + step, "UPSET=" + upset,
 		"NAME=locks", "PRIMARY=primary", "REPLICAS=replica", "SENTINELS=first second",
 	}
-	_, err = script.CombinedOutput()
+	script.Env = append(script.Env, env...)
+	text, err := script.CombinedOutput()
 	log, missing := os.ReadFile(filepath.Join(dir, "calls"))
 	require.NoError(t, missing)
-	return string(log), err
+	return string(log), string(text), err
 }
 
 func TestThePlannedFailoverOfTheManualEndsItsPauseOnlyIfASignalComesBeforeTheFailover(t *testing.T) {
