@@ -85,8 +85,13 @@ func (l *Locker) offerDeclaration(codes []string, isDenied bool) string {
 	if len(codes) > 1 {
 		where = "each of these servers"
 	}
-	if slices.ContainsFunc(l.nodes.All(), (*nodeset.Node).IsCluster) {
-		program += " -c"
+	for _, n := range l.nodes.All() {
+		if n.IsCluster() {
+			program = "redis-cli -c"
+		}
+		if n.Sentinels != nil || n.Opaque() { // its name need not be the address of a server
+			where = "a primary of each such node"
+		}
 	}
 	line := fmt.Sprintf("%s SET %s %s on %s, in the locks' database",
 		program, phrase.Argument(key), phrase.Argument(strings.Join(codes, ",")), where)

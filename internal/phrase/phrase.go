@@ -82,10 +82,14 @@ func Node(i int) string {
 
 var plainArgument = regexp.MustCompile(`^[\w/][\w/.:=+-]*$`)
 
-// Argument quotes a part of a line that users paste into sh or PowerShell. Double quotes would not do, because slog escapes them.
+// Argument quotes a part of a line that users paste into sh or PowerShell. slog escapes double quotes, so those are only for
+// a text with an apostrophe, which the two shells escape in different ways.
 func Argument(text string) string {
 	if plainArgument.MatchString(text) {
 		return text
+	}
+	if strings.Contains(text, "'") && !strings.ContainsAny(text, "\"$`!") {
+		return `"` + text + `"`
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

@@ -25,3 +25,9 @@ func TestShortLeavesOutOnlyPartsThatAreZero(t *testing.T) {
 		assert.Equal(t, want, Short(d))
 	}
 }
+
+func TestAnArgumentIsQuotedOnlyAsFarAsNeeded(t *testing.T) {
+	for text, want := range map[string]string{"app:a-1": "app:a-1", "a,b": "'a,b'", "": "''", "o'b": `"o'b"`, "$o'b": `'$o'\''b'`} {
+		assert.Equal(t, want, Argument(text))
+	}
+}

@@ -112,7 +112,7 @@ func (w *witness) awaitWithheld(t *testing.T, key string) {
 		require.ErrorIs(t, err, redlock.ErrNoQuorum, key)
 		if strings.Contains(err.Error(), "vote withheld") {
 			if w.upset.failover {
-				require.ErrorContains(t, err, "GuardBrief")
+				require.ErrorContains(t, err, "ends by itself")
 			}
 			return
 		}

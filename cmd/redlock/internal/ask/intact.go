@@ -25,18 +25,19 @@ func IntactCommand(a *cli.App) *cobra.Command {
 		Use:   "intact [CODE...]",
 		Short: "End the pause after a start or failover, by declaring that no held lock was lost",
 		Long: `A node that has just started or failed over has no vote for a ttl, because it may have lost locks.
-If you know that it lacks no lock that is still held, give its code, and it votes within 2s. That is
-true if no client has taken these locks yet on any server, or if the node has kept every key and was
-not in a pause before, or if redlock status lists every lock that is still in use. If you are wrong,
-a lock can get a second holder.
+If you know that it lacks no lock that is still held, give its code, and it votes within 2s. That
+is true if no client has taken these locks yet on any server, or if the node has kept every key
+and was not in a pause before, or if redlock status lists every lock that is still in use. If you
+are wrong, a lock can get a second holder.
 
-The error of a long pause has the codes. Without codes, this command lists them, and changes nothing.
-A declaration covers one prefix and database, and ends with the node's next start or promotion.
+The error of a long pause has the codes. Without codes, this command only lists them. A declaration
+covers one prefix and database, and ends with the node's next start or promotion.
 
-Exit status: 0 if each code is stored; 1 if no node has one of them; 69 if a node has not stored its
-code, or for a list if no majority has answered.`,
-		Example: `  sh, PowerShell:  redlock intact
-                   redlock intact 3f9c01d2 b7e4a650`,
+Exit status: 0 if each code is stored; 1 if no node has one of them; 69 if a node has not stored
+its code, or for a list if no majority has answered.`,
+		Example: `  sh:          redlock intact
+               redlock intact 3f9c01d2 b7e4a650
+  PowerShell:  redlock intact 3f9c01d2 b7e4a650`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
 			codes := strings.Fields(strings.ToLower(strings.ReplaceAll(strings.Join(args, " "), ",", " ")))
@@ -104,7 +105,12 @@ func storeCodes(ctx context.Context, nodes *nodeset.Set, codes []string) (values
 		}
 		return get
 	}
-	text := func(reply wire.Value, err error) (string, error) { return reply.Text, err }
+	text := func(reply wire.Value, err error) (string, error) {
+		if wire.DeniesKey(err) { // the usual advice is about the rights for locks
+			err = fmt.Errorf("NOPERM its user needs GET and SET on %q", nodes.IntactKey())
+		}
+		return reply.Text, err
+	}
 	stored, err := nodeset.Ask(ctx, nodes, silent, 1, set, text)
 	if err != nil {
 		return values, err

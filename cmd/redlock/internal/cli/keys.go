@@ -102,7 +102,7 @@ func (a *App) PatternHint() string { return PatternHint(a.keys()...) }
 func (a *App) Origin() string { return PrintableLine(a.used.Origin(a.keys()...)) }
 
 func (a *App) keys() []string {
-	if a.Command == nil {
+	if a.Command == nil || a.Command.Name() == "intact" { // its arguments are codes
 		return nil
 	}
 	args := a.Command.Flags().Args()

@@ -96,12 +96,12 @@ func TestAPauseDoesNotUseUpThePatienceWithASlowNode(t *testing.T) {
 	assert.Empty(t, got.error)
 }
 
-func TestAStandbyThatSeesItsOnlyServerRestartIsOfferedBriefWithItsPrice(t *testing.T) {
+func TestAStandbyThatSeesItsOnlyServerRestartIsToldThatThePauseEnds(t *testing.T) {
 	got := runOnNewServer(t, "--wait forever", func(_ *run, w *world.World) {
 		time.AfterFunc(10*time.Second, w.Nodes[0].RestartEmpty)
 	})
 	assert.Empty(t, got.error)
-	assert.Regexp(t, `ends by itself; --restart-guard brief shortens it to 2s, but can admit a second holder .*\); still trying\n`, got.said)
+	assert.Regexp(t, `ends by itself\); still trying\n`, got.said)
 }
 
 func TestAJobIsNeverToldToWaitOutAPause(t *testing.T) {
