@@ -48,7 +48,7 @@ type Locker struct {
 // The last two forms name a Sentinel set and a Cluster, each as one node; with TLS they begin with rediss+.
 // Apart from the scheme they are those of redis.ParseFailoverURL and ParseClusterURL. So a user and password
 // before the host are the Sentinels' own, and the parameters have those of the primary. The Locker asks
-// the Sentinels for the primary, and is as fast there as with one server. For a Cluster it makes a client,
+// the Sentinels for the primary, and has its own connection there too. For a Cluster it makes a client,
 // and uses it as described for New.
 //
 // WithTLS sets client certificates and roots. Open does not wait for connections. A node that is down
@@ -131,7 +131,7 @@ func newLocker(cfg config, endpoints []transport.Endpoint) *Locker {
 		Pauses: contend.Pauses{AreAwaited: cfg.guard == GuardAuto, Opened: cfg.now(), Longer: cfg.longerPause, Announce: l.announcePause},
 	}
 	nodes := nodeset.Config{
-		Quorum: majority(len(endpoints)), Timeout: cfg.nodeTimeout, UrgentTimeout: cfg.urgentTimeout(),
+		Quorum: majority(len(endpoints)), Timeout: cfg.nodeTimeout, UrgentTimeout: cfg.urgentTimeout(), LoneCalls: cfg.loneCalls,
 		Guard: guard.Settings{
 			Off: cfg.guard == GuardOff, Strict: cfg.guard == GuardStrict, Brief: cfg.guard == GuardBrief,
 			MaxTTL: cfg.maxTTL, Allowance: cfg.drift.Allowance, Prefix: cfg.prefix,

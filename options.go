@@ -46,6 +46,7 @@ type config struct {
 	onPause        seam.TellPause              // replaces the log's line about a pause; only the tools set it
 	intactLine     func(codes []string) string // replaces the line for redis-cli in advice; only the command sets it
 	longerPause    time.Duration               // is added to the limit of the first wait; only the command sets it
+	loneCalls      int32                       // in a row, after which a single node lends its connection; only tests change it
 	isAdapter      bool                        // see dropin.go
 	nilArgument    string                      // the option that was given a nil pointer
 
@@ -61,6 +62,7 @@ const defaultFenceLife = 7 * 24 * time.Hour // see WithFenceLife
 
 func defaultConfig() config {
 	return config{
+		loneCalls:   8,
 		drift:       drift{factor: 0.01, constant: 2 * time.Millisecond, step: clock.Step, slew: slewFactor},
 		nodeTimeout: address.DefaultNodeTimeout,
 		backoffBase: 50 * time.Millisecond,

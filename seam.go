@@ -28,6 +28,7 @@ func init() {
 	seam.WithChance = func(source chance.Source) any {
 		return Option(func(c *config) { c.chance = source })
 	}
+	seam.WithEagerLoans = Option(func(c *config) { c.loneCalls = 1 })
 	seam.WithoutSlew = Option(func(c *config) { c.drift.slew = 0 })
 	seam.LayersOf = func(locker any) seam.Layers {
 		l := locker.(*Locker)

@@ -58,6 +58,9 @@ var (
 	// WithChance returns a redlock.Option that replaces the Locker's random numbers, and the turns of its workers.
 	WithChance func(source chance.Source) any
 
+	// WithEagerLoans is a redlock.Option with which a single node lends its connection after each lone call.
+	WithEagerLoans any
+
 	// WithoutSlew is a redlock.Option that takes only the drift allowance off a validity, as the redsync adapter does.
 	WithoutSlew any
 

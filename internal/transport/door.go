@@ -21,6 +21,9 @@ type Commander interface {
 	Ask(args []any, now clock.Instant, heed func(reply wire.Value, err error)) error
 	Ping(try int, heed func(err error)) // calls heed once, with nil if the server has answered
 
+	// Carry is Submit for a small call of a caller that then waits. It may write the call and read its reply, for up to 10 ms.
+	Carry(ctx context.Context, c *node.Call, now clock.Instant) error
+
 	// Owe resends a release or a hold until the node confirms it or its key has expired. OweAgain does so after a delay.
 	Owe(d node.Debt)
 	OweAgain(d node.Debt)

@@ -40,7 +40,7 @@ func NewReader(src io.Reader) *Reader { return &Reader{src: bufio.NewReaderSize(
 // Read returns the next reply. The next Read may overwrite its list; its strings stay. The error is
 // an ErrProtocol, or comes from the source. io.EOF comes only between two replies.
 func (r *Reader) Read() (Value, error) {
-	if _, err := r.src.Peek(1); err != nil {
+	if err := r.Await(); err != nil {
 		return Value{}, err
 	}
 	r.text, r.entries = maxReply, maxEntries
@@ -50,6 +50,15 @@ func (r *Reader) Read() (Value, error) {
 	}
 	return v, err
 }
+
+// Await waits for the first byte of the next reply. After an error of the source, such as a timeout, the Reader can go on.
+func (r *Reader) Await() error {
+	_, err := r.src.Peek(1)
+	return err
+}
+
+// IsEmpty reports whether the Reader has taken no bytes from its source beyond the latest reply.
+func (r *Reader) IsEmpty() bool { return r.src.Buffered() == 0 }
 
 func (r *Reader) value(depth int) (Value, error) {
 	line, err := r.line()

@@ -225,7 +225,7 @@ func (a *acquisition) askAll(ctx context.Context, by nodeset.Deadline) {
 	if a.gate != nil {
 		gate = a.gate.node
 	}
-	a.round.SendAll()
+	a.round.Carry(ctx, by)
 	a.round.AwaitVerdict(ctx, by, isExplained, gate)
 	if wait := a.grantDueIn(); wait > 0 {
 		nodes := a.lease.nodes

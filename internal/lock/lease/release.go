@@ -39,6 +39,9 @@ func (l *Lease) Release(ctx context.Context, now clock.Instant) error {
 	if d.cmd == keepCmd {
 		defer l.planEndOfHold()
 	}
+	if d.gate != NoGate {
+		d.round.Carry(context.Background(), by)
+	}
 	d.round.SendAll()
 	// Normally the release on the gate also wakes the next waiter. A lease that has several keys or leaves a hold sends
 	// the wake-ups separately. A hold does not free the key, but the waiter must learn when the hold ends.

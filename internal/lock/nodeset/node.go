@@ -91,6 +91,7 @@ func newNode(s *Set, i int, e transport.Endpoint) *Node {
 	n := &Node{Name: e.Name, LastGate: e.LastGate, hash: hashOf(address.Canonical(e.Name)), guard: s.Guard}
 	options := node.Options{
 		Index: i, Timeout: s.cfg.Timeout, UrgentTimeout: s.cfg.UrgentTimeout, Clock: s.cfg.Now, Pulse: s.Pulse, Chance: s.Chance,
+		LoneCalls: s.cfg.LoneCalls, Closing: s.ctx.Done(),
 		Scripts: s.cfg.Scripts.All(), Release: s.cfg.Scripts.Release, Renew: s.cfg.Scripts.Renew,
 		Prefix: s.cfg.Prefix, Closed: ErrClosed, Trusted: s.Guard.Off, Dates: s.Guard.Slots(i), Memory: s.Guard.Memory(i),
 	}

@@ -24,6 +24,8 @@ type Config struct {
 	// UrgentTimeout is at most Timeout, and replaces Timeout in the waits that delay a holder's news of a lost lock.
 	UrgentTimeout time.Duration
 
+	LoneCalls int32 // see node.Options; only a single node ever lends its connection
+
 	Guard   guard.Settings
 	Scripts wire.Scripts
 	Prefix  string               // the prefix of all keys

@@ -16,7 +16,7 @@ const NoNode = -1
 
 // Run is the usual course of a round: it sends all calls, waits for the verdict and closes the round.
 func (r *Round) Run(ctx context.Context, by nodeset.Deadline) {
-	r.SendAll()
+	r.Carry(ctx, by)
 	r.AwaitVerdict(ctx, by, isDecided, NoNode)
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -1,10 +1,12 @@
 package round
 
 import (
+	"context"
 	"errors"
 	"sync"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/transport/node"
 )
@@ -93,14 +95,33 @@ func (rn *Runner) Begin(r *Round, spec Spec) {
 // Send queues the call to node i, unless the call was already sent or skipped. Send never blocks. If the node does not
 // accept the call, the owner receives the node's error as the call's Answer.
 func (r *Round) Send(i int) {
-	c := &r.calls[i]
-	if c.asked {
+	if c := &r.calls[i]; !c.asked {
+		c.asked = true
+		c.answerIf(r.runner.nodes.Node(i).Submit(&c.Call, r.start))
+	}
+}
+
+func (c *call) answerIf(refusal error) {
+	if refusal != nil {
+		c.Owner.Answer(&c.Call, node.Answer{Err: refusal, Unsent: true})
+	}
+}
+
+// maxCarriedKey keeps the write of a carried call from blocking.
+const maxCarriedKey = 1 << 10
+
+// Carry is SendAll for a caller that will do nothing but wait for the answers, until ctx ends or by has passed. With a single
+// node, it may spend the beginning of that wait in writing the call and reading its reply.
+func (r *Round) Carry(ctx context.Context, by nodeset.Deadline) {
+	nodes, c := r.runner.nodes, &r.calls[0]
+	isSmall := len(r.calls) == 1 && c.Key != node.AnyKey && len(c.Key) <= maxCarriedKey
+	// A lock now and then gains nothing from a loan, whose end would wake an idle process.
+	if !isSmall || c.asked || nodes.Pulse.HasJustBegun() || nodes.Left(by) < 4*pulse.Period {
+		r.SendAll()
 		return
 	}
 	c.asked = true
-	if err := r.runner.nodes.Node(i).Submit(&c.Call, r.start); err != nil {
-		c.Owner.Answer(&c.Call, node.Answer{Err: err, Unsent: true})
-	}
+	c.answerIf(nodes.Node(0).Carry(ctx, &c.Call, r.start))
 }
 
 func (r *Round) SendAll() {

@@ -163,6 +163,13 @@ func (c *conn) rouse() {
 	}
 }
 
+// IsQuiet lets a Locker lend the connection to a lone caller.
+func (c *conn) IsQuiet() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.inbox) == 0 && c.failure == nil && !c.closed
+}
+
 // SetLinger with 0 makes Close reset the connection, as for a TCP socket.
 func (c *conn) SetLinger(seconds int) error {
 	c.resets.Store(seconds == 0)

@@ -11,7 +11,8 @@ type Result struct {
 	Violations []Violation
 	Lasted     time.Duration // virtual
 	Grants     int
-	Reads      int // the grants that went to readers
+	Carried    uint64 // calls that their callers have written and read themselves
+	Reads      int    // the grants that went to readers
 	log        *eventLog
 }
 
@@ -128,6 +129,7 @@ func (w *world) end(c *calls, dead *locker) {
 
 func (r *Result) add(w *world) {
 	r.Violations = append(r.Violations, w.check.violations...)
+	r.Carried = w.carried()
 	for _, o := range w.check.operations {
 		if o.lock != nil {
 			r.Grants++

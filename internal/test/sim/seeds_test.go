@@ -65,8 +65,8 @@ func runShare(t *testing.T, j job, settings Settings) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { s.run(t, seed) })
 	}
 	took := time.Since(s.begin)
-	fmt.Printf("process %d of %d: %d seeds, %d with readers, %.0f a second; %d grants in %v of virtual time\n",
-		share+1, of, s.ran, s.shared, float64(s.ran)/took.Seconds(), s.grants, s.lasted.Round(time.Second))
+	fmt.Printf("process %d of %d: %d seeds, %d with readers, %.0f a second; %d grants and %d carried calls in %v of virtual time\n",
+		share+1, of, s.ran, s.shared, float64(s.ran)/took.Seconds(), s.grants, s.carried, s.lasted.Round(time.Second))
 }
 
 // seeds are the runs of one process.
@@ -77,6 +77,7 @@ type seeds struct {
 	ran      int
 	shared   int // runs in which a reader got a key
 	grants   int
+	carried  uint64
 	lasted   time.Duration
 }
 
@@ -101,6 +102,7 @@ func (s *seeds) judge(t *testing.T, seed int, r *Result) {
 		s.shared++
 	}
 	s.grants += r.Grants
+	s.carried += r.Carried
 	s.lasted += r.Lasted
 	if s.logs != "" {
 		if err := os.WriteFile(filepath.Join(s.logs, fmt.Sprint(seed)), []byte(r.Log()), 0o600); err != nil {

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/seam"
 )
 
@@ -140,6 +142,7 @@ type locker struct {
 	mu         sync.Mutex
 	generation int
 	current    *redlock.Locker
+	firstNodes []*nodeset.Node // of all its Lockers so far
 	clients    []redis.UniversalClient
 	closing    bool
 	dead       bool // cut off for good, and its locks forgotten
@@ -162,6 +165,9 @@ func (l *locker) open() {
 		l.log.add(l.owner(), "waits %v for young nodes", left)
 	}).(redlock.Option)
 	options := []redlock.Option{redlock.WithOwner(l.owner()), clocks, chance, onPause}
+	if l.id%4 != 3 { // few of its calls come in long rows
+		options = append(options, seam.WithEagerLoans.(redlock.Option))
+	}
 	if l.plan.isTight() {
 		options = append(options, seam.WithoutSlew.(redlock.Option))
 	}
@@ -183,6 +189,19 @@ func (l *locker) open() {
 		panic(err)
 	}
 	l.current = current
+	l.firstNodes = append(l.firstNodes, seam.LayersOf(current).Nodes.Node(0))
+}
+
+// carried returns how many calls the callers of all Lockers have written and read themselves.
+func (w *world) carried() (calls uint64) {
+	for _, l := range w.lockers {
+		l.mu.Lock()
+		for _, n := range l.firstNodes {
+			calls += n.Stats().Carried
+		}
+		l.mu.Unlock()
+	}
+	return calls
 }
 
 // address returns the address of node i in the locker's spelling. The choice of gates depends on

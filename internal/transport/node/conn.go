@@ -27,19 +27,25 @@ type conn struct {
 	// data. The worker takes it to begin a stall, and for good when it closes a bridge.
 	reader chan struct{}
 
+	// rests has no buffer. The reader sends on it to begin a loan, and the worker to end that (loan.go).
+	rests chan struct{}
+
 	known    atomic.Bool  // Met has accepted the latest identity
 	asking   atomic.Int32 // open questions for the identity
 	probing  atomic.Bool  // a probe has no answer yet
 	mayBlock atomic.Bool  // the worker is in a write whose deadline moves with each reply
 
 	// These belong to the reader.
-	left       error  // why the replies that still arrive do not count
-	accepted   string // the Key of the latest acquire or renewal that had no error
+	replies    *wire.Reader // of a socket
+	batch      *batch       // the open batch that has got some of its replies, or nil
+	left       error        // why the replies that still arrive do not count
+	accepted   string       // the Key of the latest acquire or renewal that had no error
 	acceptedAt clock.Instant
 	probedAt   clock.Instant // see probeWrites
 
 	// These belong to the worker.
 	out          encoder
+	isLent       bool         // a caller stands in for the worker
 	asked        pulse.Moment // for the identity, the last time
 	askedRole    clock.Instant
 	deadline     time.Time     // for writes, as the worker has last set it
@@ -69,7 +75,7 @@ type connState struct {
 func newConn(n *Node, greeting handshake.Greeting, login *handshake.Login) *conn {
 	return &conn{
 		node: n, login: login, greeting: greeting, asked: greeting.Asked, exited: make(chan struct{}),
-		reader: make(chan struct{}, 1),
+		reader: make(chan struct{}, 1), rests: make(chan struct{}),
 		out: encoder{
 			node: n, batch: new(batch), spare: make(chan *batch, maxSpare),
 			scripting: greeting.Scripting, sent: map[string]bool{},

@@ -103,6 +103,7 @@
 // state, and silence.go, stall.go and breaker.go decide when a connection or the node is given up. identity.go keeps asking the server
 // who it is, debt.go repeats releases, late.go is about commands that outlive their connection, and health.go says if the node is up.
 //
-// The rest can wait. rewrite.go sends a command again in another form. bridge.go and overlap.go send pipelines, lane.go and
-// suspects.go are about the client's hooks, track.go follows a client or a host name to another server, and ping.go serves Ping.
+// The rest can wait. loan.go lets a lone caller write and read for itself, and rewrite.go sends a command again in another form.
+// bridge.go and overlap.go send pipelines, lane.go and suspects.go are about the client's hooks, track.go follows a client or a
+// host name to another server, and ping.go serves Ping.
 package node

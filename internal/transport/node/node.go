@@ -46,6 +46,10 @@ type Options struct {
 	// UrgentTimeout, unless it is 0, replaces Timeout where holders must hear of a restart or a failover.
 	UrgentTimeout time.Duration
 
+	// LoneCalls is how many calls of Carry in a row must have found the node idle before it lends its connection; 0 for never.
+	LoneCalls int32
+	Closing   <-chan struct{} // ends every loan once it is closed
+
 	// Explain adds to the reason why the node is down what only its dialer knows. It may be nil.
 	Explain func(err error) error
 }
@@ -88,6 +92,11 @@ type Node struct {
 
 	wake   chan struct{} // 1 place; see rouse
 	exited chan struct{} // closed by the worker as its last act
+
+	// These are for loan.go.
+	loan      chan *worker // 1 place; has the sleeping worker during a loan, unless a caller has taken it
+	loneCalls atomic.Int32 // up to Options.LoneCalls; written under mu
+	carried   atomic.Uint64
 
 	life    context.Context // ends when the worker is about to exit
 	endLife context.CancelFunc
@@ -142,7 +151,7 @@ type Node struct {
 func Open(o Options, settings *redis.Options) *Node {
 	o.Scripts = append(slices.Clip(o.Scripts), wire.WakingProbe, wire.WriteProbe)
 	o.Dates, o.Memory = cmp.Or(o.Dates, new(slotdate.Book)), cmp.Or(o.Memory, new(eviction.Book))
-	n := &Node{Options: o, settings: settings, wake: make(chan struct{}, 1), exited: make(chan struct{})}
+	n := &Node{Options: o, settings: settings, wake: make(chan struct{}, 1), exited: make(chan struct{}), loan: make(chan *worker, 1)}
 	n.promotions.IsUrgent = func() bool { return n.isWatched() && n.LatestRunID() != "" }
 	n.oldest.Store(int64(never))
 	n.errSlow = wire.NoAnswerWithin(o.Timeout)
@@ -208,6 +217,14 @@ func (n *Node) IsCluster() bool { return n.clustered.Load() }
 
 // Submit queues a call, or returns why it cannot: the node is down and its fault not stale, or it is overdue and c is an acquire.
 func (n *Node) Submit(c *Call, now clock.Instant) error {
+	err := n.enqueue(c, now, false)
+	if err == nil {
+		n.rouse()
+	}
+	return err
+}
+
+func (n *Node) enqueue(c *Call, now clock.Instant, mayCarry bool) error {
 	c.at = n.Pulse.Touch(now)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -223,8 +240,12 @@ func (n *Node) Submit(c *Call, now clock.Instant) error {
 			return wire.Mark(fmt.Errorf("no answer for %v", age.Round(time.Millisecond)), wire.ErrTimedOut)
 		}
 	}
+	if mayCarry && n.queue.len() == 0 && n.oldest.Load() == int64(never) {
+		n.loneCalls.Store(min(n.loneCalls.Load()+1, n.LoneCalls))
+	} else {
+		n.loneCalls.Store(0)
+	}
 	n.queue.push(c)
-	n.rouse()
 	return nil
 }
 
@@ -297,6 +318,7 @@ type Stats struct {
 	RoundTrip time.Duration
 	Queued    int
 	Debts     int
+	Carried   uint64 // calls whose callers have written them and read their replies
 }
 
 // Stats returns the state of the node.
@@ -304,6 +326,7 @@ func (n *Node) Stats() Stats {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	s := Stats{Fault: n.fault, Refusing: n.refusal(), RoundTrip: n.RoundTrip(), Queued: n.queue.len()}
+	s.Carried = n.carried.Load()
 	s.Overdue = n.age(n.Pulse.Now()) >= n.Timeout
 	s.Debts = n.ledger.len() + n.ledger.out + n.holds.len() + n.holds.out
 	if n.fault != nil {

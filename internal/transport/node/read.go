@@ -43,29 +43,37 @@ func (c *conn) read(done func()) {
 	defer done()
 	c.reader <- struct{}{}
 	defer func() { <-c.reader }()
-	var b *batch
-	for replies := wire.NewReader(c); ; {
-		v, err := replies.Read()
-		if err == nil && b == nil {
-			if b = c.first(); b == nil {
-				err = unasked(v)
-			}
-		}
-		if err != nil {
-			if c.login.HasPassword() {
-				err = wire.Redact(err)
-			}
-			c.fail(err)
+	for c.readReply() {
+		// If a caller has failed to read a reply, the rest of that could pass for another.
+		if c.batch == nil && c.restIfAlone() && c.state().err != nil {
 			return
 		}
-		c.login.Redact(&v)
-		if last := c.hear(b, v); last {
-			c.out.recycle(b)
-			if b = nil; c.node.stopping.Load() {
-				c.node.rouse() // only then does the worker wait for replies
-			}
+	}
+}
+
+// readReply reads one reply from the socket, and delivers it. If that fails, it ends the connection, and returns false.
+func (c *conn) readReply() bool {
+	v, err := c.replies.Read()
+	if err == nil && c.batch == nil {
+		if c.batch = c.first(); c.batch == nil {
+			err = unasked(v)
 		}
 	}
+	if err != nil {
+		if c.login.HasPassword() {
+			err = wire.Redact(err)
+		}
+		c.fail(err)
+		return false
+	}
+	c.login.Redact(&v)
+	if last := c.hear(c.batch, v); last {
+		c.out.recycle(c.batch)
+		if c.batch = nil; c.node.stopping.Load() {
+			c.node.rouse() // only then does the worker wait for replies
+		}
+	}
+	return true
 }
 
 // unasked returns the error for a reply to no command. A server may send one to explain why it

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // worker is the state of the goroutine that connects and sends.
@@ -83,7 +84,7 @@ func (w *worker) dialing() state {
 			return w.begin(c)
 		}
 		w.holdPulse(!w.rejectsCalls() || w.stopped() || w.Pulse.Delay() > 0) // for connectBy, exitBy or faultIsStale
-		w.sleep(now, wait)
+		w.sleep(now, wait, nil)
 		w.yield(nil)
 	}
 }
@@ -123,7 +124,7 @@ func (w *worker) serving() state {
 		default:
 			wait = w.send(c, s, now)
 		}
-		w.sleep(now, min(wait, w.watchSilence(c.state(), now)))
+		w.sleep(now, min(wait, w.watchSilence(c.state(), now)), c.rests)
 		w.yield(c)
 	}
 }
@@ -162,7 +163,7 @@ func (w *worker) stalled() state {
 		if c.state().open < maxBatch && w.sendOwed(c, now) {
 			continue
 		}
-		w.sleep(now, min(wait, left))
+		w.sleep(now, min(wait, left), nil)
 		w.yield(nil)
 	}
 }
@@ -230,6 +231,7 @@ func (w *worker) begin(c *conn) state {
 	w.introduce()
 	if c.bridge == nil {
 		ctx, cancel := context.WithCancel(w.life)
+		c.replies = wire.NewReader(c)
 		go c.read(cancel)
 		if c.socket.Origin.Host != "" {
 			w.lookUps.Go(func() { w.followName(ctx, c) })
@@ -314,18 +316,24 @@ func (w *worker) look() pulse.Moment {
 func (w *worker) stopped() bool { return w.exitBy != never }
 
 // sleep reports the node's health, and waits for rouse, at most until wait has passed since now. Waking too early does no
-// harm, so a running timer is only ever brought forward, which most batches need not do.
-func (w *worker) sleep(now pulse.Moment, wait time.Duration) {
+// harm, so a running timer is only ever brought forward, which most batches need not do. rests is that of a connection
+// that may be lent meanwhile, or nil.
+func (w *worker) sleep(now pulse.Moment, wait time.Duration, rests <-chan struct{}) {
 	untilReport := w.report(now.Clock)
 	if wait = min(wait, untilReport, w.exitBy-now.Pulse, time.Hour); wait > 0 {
-		if !w.timerSet.Load() || w.timerAt.Ago(now.Clock) > wait {
-			w.setTimer(now.Clock, wait)
+		w.wakeWithin(now.Clock, wait)
+		select {
+		case <-w.wake:
+		case <-rests:
+			w.lend(w.conn)
 		}
-		<-w.wake
 	}
 }
 
-func (w *worker) setTimer(now clock.Instant, wait time.Duration) {
+func (w *worker) wakeWithin(now clock.Instant, wait time.Duration) {
+	if w.timerSet.Load() && w.timerAt.Ago(now) <= wait {
+		return
+	}
 	w.timerSet.Store(true)
 	if w.Pulse.Postpone(wait, w.onTimer) {
 		w.timerAt = now.Add(pulse.Period)

@@ -54,7 +54,9 @@ func (c *conn) write(bytes []byte, inStall bool) {
 		c.deadline = t.Add(limit)
 		_ = c.socket.SetWriteDeadline(c.deadline)
 	}
-	if _, err := c.socket.Write(bytes); err != nil {
+	if _, err := c.socket.Write(bytes); err != nil && c.isLent {
+		c.fail(err) // drain would wait for the reader, which rests
+	} else if err != nil {
 		c.drain() // the server may have said why
 	} else if c.node.Pulse.HasJustBegun() { // after a lone call, the deadline would wake an idle process
 		c.deadline = time.Time{}

@@ -13,13 +13,10 @@ import (
 type DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
 
 // dialSafely returns a connection whose methods do not panic.
-func dialSafely(ctx context.Context, dial DialFunc, network, addr string) (_ net.Conn, err error) {
+func dialSafely(ctx context.Context, dial DialFunc, network, addr string) (_ safeConn, err error) {
 	defer pipeline.Rescue("the dialer", &err)
 	conn, err := dial(ctx, network, addr)
-	if err != nil {
-		return nil, err
-	}
-	return safeConn{conn: conn}, nil
+	return safeConn{conn: conn}, err
 }
 
 // safeConn turns the panics of a connection into errors.

@@ -28,6 +28,7 @@ type Socket struct {
 	Greeting Greeting
 	Login    Login
 	Origin   lookup.Origin
+	IsQuiet  func() bool // reports whether a Read would block; nil if the connection cannot tell
 
 	hasHungUp atomic.Bool
 }
@@ -99,7 +100,7 @@ func (d *Dialer) Dial(ctx context.Context, limit time.Duration) (*Socket, error)
 	if trace := httptrace.ContextClientTrace(ctx); trace != nil && trace.GotConn != nil { // the dialer may have ignored ctx
 		trace.GotConn(httptrace.GotConnInfo{Conn: socket})
 	}
-	s := &Socket{Conn: socket, Login: Login{rotated: d.Rotated}, Origin: originOf(socket)}
+	s := &Socket{Conn: socket, Login: Login{rotated: d.Rotated}, Origin: originOf(socket), IsQuiet: quietTestOf(socket.conn)}
 	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
 	err = d.logIn(ctx, s)
 	if !stop() { // the end of ctx has closed the connection, so err says nothing about the node

@@ -1,0 +1,304 @@
+//go:build unix
+
+package api
+
+import (
+	"context"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/alicebob/miniredis/v2/server"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/seam"
+	"github.com/redlock-go/redlock/internal/test/world"
+)
+
+// These tests are about a lone caller of one node, who writes its calls and reads their replies itself.
+
+// kernelSocket keeps what has arrived until it is read, and tells whether there is anything, as a socket of the kernel does.
+type kernelSocket struct {
+	net.Conn
+	failsWrites atomic.Bool
+	news        chan struct{}
+
+	mu       sync.Mutex
+	inbox    []byte
+	failure  error
+	deadline time.Time
+}
+
+func (s *kernelSocket) change(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f()
+	select {
+	case s.news <- struct{}{}:
+	default:
+	}
+}
+
+func (s *kernelSocket) arrive(bytes string) { s.change(func() { s.inbox = append(s.inbox, bytes...) }) }
+
+func (s *kernelSocket) receive() {
+	room := make([]byte, 1<<16)
+	for n, err := s.Conn.Read(room); err == nil; n, err = s.Conn.Read(room) {
+		s.arrive(string(room[:n]))
+	}
+	s.change(func() { s.failure = io.EOF })
+}
+
+func (s *kernelSocket) IsQuiet() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.inbox) == 0 && s.failure == nil
+}
+
+func (s *kernelSocket) Read(p []byte) (int, error) {
+	for {
+		s.mu.Lock()
+		n, failure, deadline := copy(p, s.inbox), s.failure, s.deadline
+		s.inbox = s.inbox[n:]
+		s.mu.Unlock()
+		var expired <-chan time.Time
+		switch {
+		case n > 0:
+			return n, nil
+		case failure != nil:
+			return 0, failure
+		case deadline.IsZero():
+		case time.Until(deadline) <= 0:
+			return 0, os.ErrDeadlineExceeded
+		default:
+			expired = time.After(time.Until(deadline))
+		}
+		select {
+		case <-s.news:
+		case <-expired:
+		}
+	}
+}
+
+func (s *kernelSocket) Write(p []byte) (int, error) {
+	if s.failsWrites.Load() {
+		return 0, syscall.EPIPE
+	}
+	return s.Conn.Write(p)
+}
+
+func (s *kernelSocket) SetReadDeadline(t time.Time) error {
+	s.change(func() { s.deadline = t })
+	return nil
+}
+
+func (s *kernelSocket) SetDeadline(t time.Time) error {
+	_ = s.SetReadDeadline(t)
+	return s.SetWriteDeadline(t)
+}
+
+// loneCaller is a Locker whose node has just lent its connection.
+type loneCaller struct {
+	*redlock.Locker
+	w      *world.World
+	node   *world.Node
+	socket atomic.Pointer[kernelSocket] // the first one
+}
+
+func runLone(t *testing.T, test func(t *testing.T, c *loneCaller)) {
+	t.Helper()
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		c := &loneCaller{w: w, node: w.Nodes[0]}
+		c.Locker = w.OpenAt([]world.Endpoint{{Addr: c.node.Addr, Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := c.node.Dial(ctx, network, addr)
+			if err != nil {
+				return nil, err
+			}
+			s := &kernelSocket{Conn: conn, news: make(chan struct{}, 1)}
+			go s.receive()
+			c.socket.CompareAndSwap(nil, s)
+			return s, nil
+		}}})
+		c.node.Delay(100 * time.Microsecond)
+		c.borrow()
+		test(t, c)
+	})
+}
+
+func (c *loneCaller) carried() uint64 { return seam.LayersOf(c.Locker).Nodes.Node(0).Stats().Carried }
+
+func (c *loneCaller) cycle(key string) {
+	c.w.T.Helper()
+	require.NoError(c.w.T, c.w.Hold(c.Locker, key, time.Minute).Release(c.w.T.Context()))
+	synctest.Wait()
+}
+
+// borrow takes locks until the first cycle of a new loan is over.
+func (c *loneCaller) borrow() {
+	c.w.T.Helper()
+	for wasLent, cycles := true, 0; ; cycles++ {
+		before := c.carried()
+		c.cycle("warm-up")
+		isLent := c.carried() == before+2
+		if isLent && !wasLent {
+			return
+		}
+		wasLent = isLent
+		require.Less(c.w.T, cycles, 1000, "no loan has begun")
+	}
+}
+
+func TestALoneCallerCarriesMostOfItsCalls(t *testing.T) {
+	runLone(t, func(t *testing.T, c *loneCaller) {
+		before := c.carried()
+		for range 500 {
+			k := c.w.Hold(c.Locker, "orders", time.Minute)
+			require.NoError(t, k.Renew(t.Context(), time.Minute))
+			require.NoError(t, k.Release(t.Context()))
+		}
+		require.Greater(t, c.carried()-before, uint64(1000))
+		require.Equal(t, 1, c.node.Dials())
+	})
+}
+
+func TestLargeRareOrHurriedCallsAreLeftToTheWorker(t *testing.T) {
+	for name, call := range map[string]func(c *loneCaller){
+		"a long key":   func(c *loneCaller) { c.cycle(strings.Repeat("k", 1025)) },
+		"two keys":     func(c *loneCaller) { c.w.HoldAll(c.Locker, []string{"a", "b"}, time.Minute) },
+		"a short time": func(c *loneCaller) { c.w.Hold(c.Locker, "orders", 100*time.Millisecond) },
+		"one a second": func(c *loneCaller) {
+			for range 20 {
+				time.Sleep(time.Second)
+				c.cycle("orders")
+			}
+		},
+	} {
+		runLone(t, func(t *testing.T, c *loneCaller) {
+			before := c.carried()
+			call(c)
+			require.Equal(t, before, c.carried(), name)
+		})
+	}
+}
+
+func TestStrayBytesBetweenTwoCallsAreNeverTakenForAGrant(t *testing.T) {
+	for name, keys := range map[string][]string{"a carried call": {"orders"}, "a call of the worker": {"orders", "stock"}} {
+		for _, stray := range []string{"+OK\r\n", ":1\r\n", "+O"} {
+			runLone(t, func(t *testing.T, c *loneCaller) {
+				c.node.Store("orders", newToken("rival"), time.Minute)
+				c.socket.Load().arrive(stray)
+				_, err := c.TryAcquireAll(t.Context(), keys, time.Minute)
+				require.ErrorIs(t, err, redlock.ErrHeld, "%s after %q", name, stray)
+				require.Equal(t, 2, c.node.Dials())
+			})
+		}
+	}
+}
+
+func TestARestartBetweenTwoCarriedCallsGivesNoSecondHolder(t *testing.T) {
+	runLone(t, func(t *testing.T, c *loneCaller) {
+		c.node.Store("orders", newToken("rival"), time.Minute)
+		c.node.RestartEmpty()
+		_, err := c.TryAcquire(t.Context(), "orders", time.Minute)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		require.ErrorContains(t, err, "restarted")
+	})
+}
+
+func TestAnIdleHolderRestoresItsKeySoonAlthoughNobodyReadsDuringALoan(t *testing.T) {
+	runLone(t, func(t *testing.T, c *loneCaller) {
+		k := c.w.Hold(c.Locker, "orders", time.Minute)
+		c.node.RestartEmpty()
+		time.Sleep(20 * time.Millisecond)
+		require.Equal(t, k.Token(), c.node.Value("orders"))
+	})
+}
+
+func TestACarriedCallEndsWithItsContextItsTimeoutOrItsLocker(t *testing.T) {
+	const soon = time.Millisecond
+	for name, e := range map[string]struct {
+		end   func(c *loneCaller, cancel func())
+		after time.Duration
+		want  error
+	}{
+		"cancel":  {func(_ *loneCaller, cancel func()) { cancel() }, soon, context.Canceled},
+		"Close":   {func(c *loneCaller, _ func()) { _ = c.Close() }, soon, redlock.ErrClosed},
+		"timeout": {func(*loneCaller, func()) {}, world.DefaultNodeTimeout, redlock.ErrNoQuorum},
+	} {
+		runLone(t, func(t *testing.T, c *loneCaller) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			c.node.Hang()
+			time.AfterFunc(soon, func() { e.end(c, cancel) })
+			begin := time.Now()
+			_, err := c.TryAcquire(ctx, "orders", time.Minute)
+			require.ErrorIs(t, err, e.want, name)
+			require.Equal(t, e.after, time.Since(begin), name)
+			time.Sleep(5 * time.Second) // for Close
+		})
+	}
+}
+
+func TestAFailedWriteOfACarriedCallCostsOnlyItsConnection(t *testing.T) {
+	runLone(t, func(t *testing.T, c *loneCaller) {
+		c.socket.Load().failsWrites.Store(true)
+		c.cycle("orders")
+		require.Equal(t, 2, c.node.Dials())
+	})
+}
+
+func TestALoanThatEndsWithinAReplyCostsOnlyItsConnection(t *testing.T) {
+	runLone(t, func(t *testing.T, c *loneCaller) {
+		socket := c.socket.Load()
+		var isCut atomic.Bool
+		c.node.Store("orders", newToken("rival"), time.Minute)
+		c.node.Answer(func(_ *server.Peer, command string) bool {
+			if !strings.HasPrefix(command, "SET orders") || isCut.Swap(true) {
+				return false
+			}
+			socket.arrive("$-")
+			time.AfterFunc(30*time.Millisecond, func() { socket.arrive("1\r\n") })
+			return true
+		})
+		_, err := c.TryAcquire(t.Context(), "orders", time.Minute)
+		require.ErrorIs(t, err, redlock.ErrHeld)
+		require.Equal(t, 2, c.node.Dials())
+	})
+}
+
+func TestTheRestOfAReplyThatACallerCouldNotReadIsNoGrant(t *testing.T) {
+	for range 20 { // the reader and the worker go on at the same time
+		runLone(t, func(t *testing.T, c *loneCaller) {
+			c.node.Store("orders", newToken("rival"), time.Minute)
+			c.node.Mute()
+			time.AfterFunc(time.Millisecond, func() {
+				c.socket.Load().arrive("?\r\n+OK\r\n")
+				time.AfterFunc(time.Millisecond, c.node.Resume)
+			})
+			_, err := c.TryAcquire(t.Context(), "orders", time.Minute)
+			require.ErrorIs(t, err, redlock.ErrHeld)
+		})
+	}
+}
+
+func TestASecondCallerDoesNotWaitForACarriedCall(t *testing.T) {
+	runLone(t, func(t *testing.T, c *loneCaller) {
+		c.node.Mute()
+		first := c.w.StartAcquire(t.Context(), c.Locker, "first", time.Minute)
+		synctest.Wait()
+		second := c.w.StartAcquire(t.Context(), c.Locker, "second", time.Minute)
+		time.Sleep(time.Millisecond)
+		require.NotEmpty(t, c.node.Value("second"))
+		c.node.Resume()
+		first.Granted(t)
+		second.Granted(t)
+	})
+}

@@ -1,0 +1,24 @@
+//go:build unix
+
+package e2e
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/seam"
+	"github.com/redlock-go/redlock/internal/test/redistest"
+)
+
+func TestALoneCallerOfARealServerCarriesItsCalls(t *testing.T) {
+	t.Parallel()
+	l := openURLs(t, redistest.URLs(redistest.ForTest(t, 1)))
+	for begin := time.Now(); seam.LayersOf(l).Nodes.Node(0).Stats().Carried < 100; {
+		require.Less(t, time.Since(begin), soon)
+		lock, err := l.TryAcquire(t.Context(), "orders", ampleTTL)
+		require.NoError(t, err)
+		require.NoError(t, lock.Release(t.Context()))
+	}
+}
