@@ -52,7 +52,7 @@ func (l *Locker) adviceOnPause(r guard.Request, lasts time.Duration) error {
 // announcePause tells the user that a pause will block a call for long.
 func (l *Locker) announcePause(r guard.Request, left time.Duration) {
 	why := fmt.Sprintf("has run for %v: it has just started or failed over, and may have forgotten", phrase.OneTTL)
-	if slices.ContainsFunc(l.nodes.All(), func(n *nodeset.Node) bool { return l.nodes.Guard.IsSettling(n.Index, r, l.nodes.Now()) }) {
+	if l.isAfterFailover(r) {
 		why = fmt.Sprintf("has been the primary for %v: it may have failed over, and may lack", phrase.OneTTL)
 	}
 	until := "until Redis " + why + " locks that are still held" + l.wayOut(r, left)
@@ -64,13 +64,21 @@ func (l *Locker) announcePause(r guard.Request, left time.Duration) {
 	shieldedLogger(cmp.Or(l.cfg.logger, slog.Default())).Warn(fmt.Sprintf("redlock: new locks must wait %v, %s", clock.Rounded(left), until))
 }
 
+func (l *Locker) isAfterFailover(r guard.Request) bool {
+	return slices.ContainsFunc(l.nodes.All(), func(n *nodeset.Node) bool { return l.nodes.Guard.IsSettling(n.Index, r, l.nodes.Now()) })
+}
+
 // longPause is what must remain of a pause for a declaration to be offered. A shorter pause is not worth its risk, and a
 // newcomer should not learn to paste one.
 const longPause = 65 * time.Second
 
 // wayOut returns a clause on how to end or avoid a pause that lasts so much longer, or "".
 func (l *Locker) wayOut(r guard.Request, lasts time.Duration) string {
-	if codes, isDenied := l.nodes.CodesToDeclare(r); lasts > longPause && codes != nil {
+	switch codes, isDenied := l.nodes.CodesToDeclare(r); {
+	case isDenied && l.isAfterFailover(r): // the record of the failover is denied too
+		return fmt.Sprintf("; it may begin anew in each process until you allow this user the keys %s*",
+			wire.Printable(l.cfg.prefix+wire.GreetingKey))
+	case lasts > longPause && codes != nil:
 		return l.offerDeclaration(codes, isDenied)
 	}
 	if _, isFirstRun := l.nodes.QuorumAt(r, l.nodes.Now(), false); isFirstRun && l.cfg.guard == GuardAuto && lasts > guard.Grace {

@@ -217,7 +217,8 @@ func MaxHold(d time.Duration) AcquireOption {
 // process has delayed it beyond a quarter of d, because the work may have been done meanwhile.
 //
 // While no quorum of the nodes has run for d, a call first asks all nodes for a hold, which costs a round trip. One node's hold
-// then gives ErrHeld, because the others may have lost theirs in a restart. A call with Permits does not ask.
+// then gives ErrHeld, because the others may have lost theirs in a restart. A node that needs over half of ctx's time is not
+// heard. A call with Permits does not ask.
 //
 // After Release the key holds a token that cannot be resumed. It goes to all nodes, and expires at d
 // by their clocks. For as long as the Locker is open, it sends that token again to nodes that missed

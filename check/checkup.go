@@ -205,9 +205,9 @@ func (c *checkup) describe() error {
 	return nil
 }
 
-// tryRecord tries the commands with which a Locker dates a failover, if the node can have one.
+// tryRecord tries the commands with which a Locker dates a failover, if the node has had one or can have one.
 func (c *checkup) tryRecord() error {
-	if c.Replicas <= 0 || c.settings.GuardOff {
+	if c.Replicas <= 0 && !c.wasPromoted || c.settings.GuardOff {
 		return nil
 	}
 	record, list := c.ask("get", c.settings.Prefix+wire.FailoverKey), Answer{}

@@ -30,8 +30,9 @@ type facts struct {
 	redisVersion     string // of the compatible Redis, as the node says; "" if unknown
 	processID        string
 	cluster          bool
-	wholeCluster     bool  // it is reached through a client that knows all its primaries
-	loading          bool  // its data, according to INFO
+	wholeCluster     bool // it is reached through a client that knows all its primaries
+	loading          bool // its data, according to INFO
+	wasPromoted      bool
 	pausesFsync      bool  // while it saves in the background
 	servers          int   // how many run_ids were seen behind the address
 	usedMemory       int64 // the bytes that count towards maxmemory; negative if unknown
@@ -76,7 +77,7 @@ func factsOf(text string, config map[string]string) facts {
 	f := facts{seen: Suspicions{Restarted: -1, RanAhead: -1}}
 	f.redisVersion, f.edition = info("redis_version"), info("memurai_edition")
 	f.cluster = info("cluster_enabled") == "1" || info("redis_mode") == "cluster" || info("server_mode") == "cluster"
-	f.loading = info("loading") == "1"
+	f.loading, f.wasPromoted = info("loading") == "1", wire.PromotionOf(text) != ""
 	f.pausesFsync = config[noFsyncOnRewrite] == "yes"
 	f.product, f.Version = versionOf(info)
 	f.RunID = cmp.Or(wire.RunName(info("run_id"), ""), unknown)

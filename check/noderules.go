@@ -104,7 +104,12 @@ func (s *survey) replica(f *facts) remark {
 }
 
 func (s *survey) hasReplicas(f *facts) remark {
-	if f.Replicas <= 0 {
+	keys := "~" + clean(s.Prefix) + wire.GreetingKey + "*"
+	switch {
+	case f.Replicas <= 0 && wire.IsLasting(f.record):
+		return warning("may have been a replica, and no client can store since when it is the primary, "+
+			"so each new client waits for a TTL: give the user %s", keys)
+	case f.Replicas <= 0:
 		return remark{}
 	}
 	plural := "s"
@@ -113,7 +118,7 @@ func (s *survey) hasReplicas(f *facts) remark {
 	}
 	var missing []string
 	if wire.IsLasting(f.record) {
-		missing = append(missing, "~"+clean(s.Prefix)+wire.GreetingKey+"*")
+		missing = append(missing, keys)
 	}
 	if wire.IsLasting(f.replicaList) {
 		missing = append(missing, "+client|list")

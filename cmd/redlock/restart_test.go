@@ -74,7 +74,7 @@ func TestRealServersAcquireNamesTheWaysThroughALongPause(t *testing.T) {
 	t.Parallel()
 	got := runRedlock(t, nodeList(redistest.FreshForTest(t, 1)), "", "acquire", "job", "--ttl", "5m")
 	assert.Equal(t, cli.ExitNoQuorum, got.status)
-	assert.Regexp(t, `^redlock: .*ends by itself; only in tests, avoid this with --restart-guard off\); `+
+	assert.Regexp(t, `^redlock: .*ends by itself; if you know .* end it with redlock intact [0-9a-f]{8} - .* second holder\); `+
 		`--wait forever waits for its end\n$`, got.err)
 }
 

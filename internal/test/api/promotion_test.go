@@ -27,6 +27,7 @@ type oldServer struct {
 	replication atomic.Pointer[string]
 	replicas    string // the reply to CLIENT LIST, which is denied if this is ""
 	deniesKey   bool
+	isLoading   atomic.Bool
 }
 
 func newOldServer(n *world.Node) *oldServer {
@@ -39,12 +40,14 @@ func newOldServer(n *world.Node) *oldServer {
 		switch {
 		case command == "INFO server":
 			c.WriteBulk(about)
+		case command == "INFO persistence" && s.isLoading.Load():
+			c.WriteBulk("loading:1\r\n")
 		case command == "INFO", command == "INFO replication":
 			c.WriteBulk(about + *s.replication.Load())
 		case command == "CLIENT list type slave" && s.replicas != "":
 			c.WriteBulk(s.replicas)
-		case command == "CLIENT list type slave", strings.Contains(command, failoverKey) && s.deniesKey:
-			c.WriteError("NOPERM no permissions")
+		case command == "CLIENT list type slave", strings.Contains(command, "redlock-greeting-") && s.deniesKey:
+			c.WriteError("NOPERM no permissions to access it")
 		default:
 			return false
 		}
@@ -189,5 +192,39 @@ func TestThePauseAfterAFailoverIsToldAsAPossibilityAndADeclarationEndsIt(t *test
 		s.Store(intactKey, "abcdef12", 0)
 		time.Sleep(250 * time.Millisecond)
 		w.Hold(l, "orders", time.Hour)
+	})
+}
+
+func TestAPromotionThatAServerLoadsFromItsSnapshotCostsNoFurtherDial(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		s := newOldServer(w.Nodes[0])
+		s.replication.Store(new("role:master\r\n"))
+		s.isLoading.Store(true)
+		l := w.Open()
+		s.promote("abcdef12").isLoading.Store(false)
+		time.Sleep(time.Minute)
+		require.Equal(t, 1, s.Dials())
+
+		s.promote("12345678")
+		time.Sleep(15 * time.Second)
+		_, err := l.TryAcquire(t.Context(), "orders", 2*time.Minute)
+		require.ErrorContains(t, err, "may have failed over")
+	})
+}
+
+func TestTheFirstContactWithADistantServerHasTimeToDateItsPromotion(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		s := newOldServer(w.Nodes[0]).promote("abcdef12")
+		s.replicas = "id=7 age=101 idle=0 cmd=replconf\n"
+		s.Up.Delay(290 * time.Millisecond)
+		l := w.OpenNow(redlock.WithTrace(&redlock.Trace{NodeDown: func(_ string, err error) { t.Error(err) }}))
+		w.Hold(l, "orders", pauseTTL)
+	})
+}
+
+func TestAUserWhoCannotStoreTheRecordIsToldWhyEachProcessWaits(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		newOldServer(w.Nodes[0]).promote("abcdef12").deniesKey = true
+		require.ErrorContains(t, requirePause(t, w.Open()), "in each process until you allow this user the keys redlock-greeting*")
 	})
 }

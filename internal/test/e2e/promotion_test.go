@@ -44,6 +44,11 @@ func TestANewLockerGetsNoKeyFromAServerThatHasJustBeenPromotedInAFailover(t *tes
 	require.Regexp(t, "^"+id+` \d+$`, admin.Get(t.Context(), "redlock-greeting-failover").Val())
 	wrapped := struct{ redis.UniversalClient }{plainClient(t, servers[1])}
 	requireFailoverPause(t, overClients(t, []redis.UniversalClient{wrapped}), "orders")
+
+	require.NoError(t, admin.Do(t.Context(), "acl", "setuser", "app", "on", ">pw", "+@all", "~app:*").Err())
+	report, err := openURLs(t, []string{"redis://app:pw@" + servers[1].Addr()}).Check(t.Context())
+	require.NoError(t, err)
+	require.Contains(t, fmt.Sprint(report.Findings), "each new client waits for a TTL: give the user ~redlock-greeting*")
 }
 
 func TestANewLockerPausesOnlyTheShardOfAClusterThatHasFailedOver(t *testing.T) {
@@ -53,7 +58,7 @@ func TestANewLockerPausesOnlyTheShardOfAClusterThatHasFailedOver(t *testing.T) {
 	cluster.FailOver(0)
 	for name, node := range clusterClients(cluster) {
 		t.Run(name, func(t *testing.T) {
-			l := deployment{node}.open(t)
+			l := overClients(t, []redis.UniversalClient{node.connect(t)})
 			requireFailoverPause(t, l, tagOn(cluster, 0))
 			take(t, l, unused(tagOn(cluster, 1)))
 		})

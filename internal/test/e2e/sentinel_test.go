@@ -88,7 +88,9 @@ func TestSentinelSetGrantsNothingOnTheFormerPrimaryOnceTheClientHasMoved(t *test
 		group.Go(func() {
 			t.Run(name, func(t *testing.T) {
 				awaitMove(t, u.client, primary)
-				sharesNoKey(t, u.locker, deployment{u.node}.open(t), u.client)
+				// By default, a new Locker would wait for a TTL, and so hide what the early one does.
+				late := deployment{u.node}.open(t, redlock.WithRestartGuard(redlock.GuardOff))
+				sharesNoKey(t, u.locker, late, u.client)
 			})
 		})
 	}

@@ -214,6 +214,7 @@ func (w *worker) holdPulse(holds bool) {
 // begin puts a new connection to use.
 func (w *worker) begin(c *conn) state {
 	w.conn = c
+	w.promotions.TakesLonger.Store(false)
 	w.bridged.Store(c.bridge != nil)
 	if c.likeClient {
 		w.tracker.reached = ""

@@ -76,13 +76,17 @@ func TestARunThatCannotOutlastAPauseSaysWhy(t *testing.T) {
 	for flags, end := range map[string]string{
 		"--ttl 5m":           "; --wait forever waits for its end",
 		"--ttl 5m --wait 1s": " (allow more with --wait)",
-		"-E 0 --ttl 5m":      "--restart-guard off)",
+		"-E 0 --ttl 5m":      "it can get a second holder)",
 		"--min-hold 30s":     "; no more retries: a job waits for that pause only within a quarter of its hold",
 		"-n --min-hold 30s":  "; a job waits for that pause only within a quarter of its hold",
 	} {
 		got := runOnNewServer(t, flags, nil)
 		assert.Empty(t, got.said, flags)
-		assert.Contains(t, got.error, "ends by itself; only in tests, avoid this with --restart-guard off)", flags)
+		advice := "only in tests, avoid this with --restart-guard off)"
+		if strings.Contains(flags, "--ttl 5m") {
+			advice = "if you know that no lock"
+		}
+		assert.Contains(t, got.error, "ends by itself; "+advice, flags)
 		assert.True(t, strings.HasSuffix(got.error, end), "%s: %s", flags, got.error)
 	}
 }

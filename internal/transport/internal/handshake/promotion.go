@@ -29,6 +29,9 @@ type Promotions struct {
 	// IsUrgent reports whether locks may be waiting to be restored on a new primary.
 	IsUrgent func() bool
 
+	// TakesLonger is set when a greeting begins the round trips of [Promoted.Date]. The node clears it.
+	TakesLonger atomic.Bool
+
 	latest atomic.Pointer[Promotion]
 	unsent atomic.Pointer[[]any]
 }
@@ -56,8 +59,11 @@ func (g *Greeter) datePromotion(send SendFunc, result *Greeting, heard clock.Ins
 	if known.IsUrgent() { // a holder has 2 s to restore its keys, and three more round trips would cost it distant ones
 		result.Promotion = Promotion{ID: id, Over: heard}
 		known.unsent.Store(new(server.record(uptimeIn(info))))
-	} else if result.Promotion, err = server.Date(); err != nil {
-		return err
+	} else {
+		known.TakesLonger.Store(true)
+		if result.Promotion, err = server.Date(); err != nil {
+			return err
+		}
 	}
 	known.latest.Store(new(result.Promotion))
 	return nil
