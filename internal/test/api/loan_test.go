@@ -29,6 +29,7 @@ import (
 type kernelSocket struct {
 	net.Conn
 	failsWrites atomic.Bool
+	recalls     atomic.Int32 // how often a read deadline was set
 	news        chan struct{}
 
 	mu       sync.Mutex
@@ -96,6 +97,7 @@ func (s *kernelSocket) Write(p []byte) (int, error) {
 }
 
 func (s *kernelSocket) SetReadDeadline(t time.Time) error {
+	s.recalls.Add(1)
 	s.change(func() { s.deadline = t })
 	return nil
 }
@@ -287,6 +289,15 @@ func TestTheRestOfAReplyThatACallerCouldNotReadIsNoGrant(t *testing.T) {
 			require.ErrorIs(t, err, redlock.ErrHeld)
 		})
 	}
+}
+
+func TestAnIdleLockerLendsNoConnection(t *testing.T) {
+	runLone(t, func(t *testing.T, c *loneCaller) {
+		time.Sleep(time.Second)
+		before := c.socket.Load().recalls.Load()
+		time.Sleep(time.Minute)
+		require.Equal(t, before, c.socket.Load().recalls.Load())
+	})
 }
 
 func TestASecondCallerDoesNotWaitForACarriedCall(t *testing.T) {

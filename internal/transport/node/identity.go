@@ -110,6 +110,7 @@ func (c *conn) needsMemory(now pulse.Moment) bool {
 func (c *conn) askInfo(now pulse.Moment) {
 	c.asked, c.out.batch.identifies = now, true
 	c.asking.Add(1)
+	c.node.loneCalls.Store(0) // or its answer would begin a loan in an idle process
 	id, asked := new(wire.Identity), now.Clock
 	last, reply := wire.InfoServer, &id.Server
 	add := func(next []any, nextReply *wire.Value) {

@@ -78,8 +78,9 @@ func (c *conn) isQuiet() bool { return c.replies.IsEmpty() && c.socket.IsQuiet()
 // restIfAlone is called by the reader after a batch. If the worker lends the connection, it returns true when that loan has ended.
 func (c *conn) restIfAlone() bool {
 	n := c.node
-	isAlone := n.LoneCalls > 0 && n.loneCalls.Load() == n.LoneCalls && c.first() == nil
-	if !isAlone || c.socket.IsQuiet == nil || n.RoundTrip() > pulse.Period/2 {
+	isAlone := n.LoneCalls > 0 && n.loneCalls.Load() == n.LoneCalls
+	// The application's hook for batches may block, or call Close, which would wait for the caller that runs the hook.
+	if !isAlone || n.Hooks.Sent != nil || c.socket.IsQuiet == nil || n.RoundTrip() > pulse.Period/2 {
 		return false
 	}
 	select {
@@ -93,6 +94,10 @@ func (c *conn) restIfAlone() bool {
 
 // lend is the rest of the worker's sleep once the reader of c has begun to rest.
 func (w *worker) lend(c *conn) {
+	if c.first() != nil { // a reply is due
+		c.rests <- struct{}{}
+		return
+	}
 	w.wakeWithin(w.Clock(), pulse.Period)
 	c.isLent = true
 	w.loan <- w

@@ -95,7 +95,7 @@ type Node struct {
 
 	// These are for loan.go.
 	loan      chan *worker // 1 place; has the sleeping worker during a loan, unless a caller has taken it
-	loneCalls atomic.Int32 // up to Options.LoneCalls; written under mu
+	loneCalls atomic.Int32 // up to Options.LoneCalls
 	carried   atomic.Uint64
 
 	life    context.Context // ends when the worker is about to exit

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
+	"syscall"
 	"testing"
 	"time"
 
@@ -36,4 +37,9 @@ func TestASocketIsQuietOnlyWhileAReadWouldBlock(t *testing.T) {
 
 	require.Nil(t, quietTestOf(tls.Client(client, &tls.Config{})))
 	require.Nil(t, quietTestOf(struct{ net.Conn }{client}))
+
+	socket, err := client.(*net.TCPConn).SyscallConn()
+	require.NoError(t, err)
+	require.NoError(t, socket.Control(func(fd uintptr) { require.NoError(t, syscall.SetNonblock(int(fd), false)) }))
+	require.Nil(t, quietTestOf(client), "a look would block")
 }
