@@ -81,6 +81,9 @@ func (n *Identity) HasChanged() bool { return n.Runs > 1 || n.promoted != (clock
 // told returns the identity after a reply to INFO that was asked for at sent. The former run is
 // known to have lived at heard.
 func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
+	if n.Runs > 0 { // a record is rounded up, for the sake of new Lockers that wait together
+		s.Promoted = clock.Earlier(s.Promoted, now)
+	}
 	if s.RunID != "" && s.RunID != n.runID {
 		n = Identity{Runs: n.Runs + 1, twin: n.twin, runID: s.RunID, loading: s.Loading, early: s.Early, met: now}
 		n.earliest, n.Started = sent.Add(-s.AtMost), now.Add(-s.AtLeast)

@@ -130,7 +130,7 @@ func TestAfterAChangeOfServerTheGuardWaitsAndNamesTheRemedy(t *testing.T) {
 		auto.moveTo(t, w.Nodes[1])
 		_, err := auto.TryAcquire(t.Context(), "stock", time.Hour)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		require.ErrorContains(t, err, "GuardBrief")
+		require.ErrorContains(t, err, "end it with redis-cli SET")
 
 		brief.moveTo(t, w.Nodes[1])
 		begin := time.Now()

@@ -64,7 +64,11 @@ func TestAWaitOfOverTwoSecondsIsLoggedOnceAsItBegins(t *testing.T) {
 					require.NotContains(t, book.String(), pauseLine)
 					return
 				}
-				require.Regexp(t, "WARN.*"+pauseLine+c.logged+`[.\d]*s, until Redis has run for a TTL.*only in tests.*GuardOff`, early)
+				advice := "only in tests.*GuardOff"
+				if c.ttl > time.Minute {
+					advice = "end it with redis-cli"
+				}
+				require.Regexp(t, "WARN.*"+pauseLine+c.logged+`[.\d]*s, until Redis has run for a TTL.*`+advice, early)
 				require.Equal(t, 1, book.count(pauseLine))
 			})
 		})
