@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -88,26 +87,12 @@ func (l *Locker) wayOut(r guard.Request, lasts time.Duration) string {
 }
 
 func (l *Locker) offerDeclaration(codes []string, isDenied bool) string {
-	key := wire.Printable(l.nodes.IntactKey())
-	program, where := "redis-cli", "that server"
-	if len(codes) > 1 {
-		where = "each of these servers"
-	}
-	for _, n := range l.nodes.All() {
-		if n.IsCluster() {
-			program = "redis-cli -c"
-		}
-		if n.Sentinels != nil || n.Opaque() { // its name need not be the address of a server
-			where = "a primary of each such node"
-		}
-	}
-	line := fmt.Sprintf("%s SET %s %s on %s, in the locks' database",
-		program, phrase.Argument(key), phrase.Argument(strings.Join(codes, ",")), where)
+	line := l.nodes.HowToDeclare(codes)
 	if l.cfg.intactLine != nil {
 		line = l.cfg.intactLine(codes)
 	}
 	if isDenied {
-		line += ", after you have allowed this user the key " + key
+		line += ", after you have allowed this user the key " + wire.Printable(l.nodes.IntactKey())
 	}
 	return "; if you know that no lock which is still held was lost there, end it with " + line + " - if one was, it can get a second holder"
 }

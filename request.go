@@ -326,7 +326,8 @@ func (c *config) forAcquire(ttl time.Duration, opts []AcquireOption) (acquireCon
 func checkMaxHold(name string, maxHold, ttl time.Duration) error {
 	switch {
 	case maxHold < ttl:
-		return fmt.Errorf("redlock: %s %v is below the ttl of %v; raise it, or use a shorter ttl", name, phrase.Duration(maxHold), phrase.Duration(ttl))
+		return fmt.Errorf("redlock: %s %v is below the ttl of %v; raise it, or use a shorter ttl",
+			name, phrase.Duration(maxHold), phrase.Duration(ttl))
 	case maxHold > maxTTL:
 		return fmt.Errorf("redlock: %s %v is above %s", name, phrase.Duration(maxHold), limitInWords(maxTTL))
 	}

@@ -100,7 +100,8 @@ func (g *Guard) Withheld(node int, r Request, now clock.Instant) error {
 		return ErrLoading
 	}
 	if g.IsSettling(node, r, now) {
-		return fmt.Errorf("may have failed over %v ago, vote withheld for %v", clock.Rounded(max(0, now.Ago(n.promoted))), clock.Rounded(left))
+		return fmt.Errorf("may have failed over %v ago, vote withheld for %v",
+			clock.Rounded(max(0, now.Ago(n.promoted))), clock.Rounded(left))
 	}
 	text := "started %v ago and may have forgotten keys; its vote counts in %v"
 	switch {

@@ -2,12 +2,15 @@ package nodeset
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -78,4 +81,22 @@ func (s *Set) CodesToDeclare(r guard.Request) (codes []string, isDenied bool) {
 		}
 	}
 	return codes, isDenied
+}
+
+// HowToDeclare returns the line for redis-cli that declares these codes, and where to run it.
+func (s *Set) HowToDeclare(codes []string) string {
+	program, where := "redis-cli", "that server"
+	if len(codes) > 1 {
+		where = "each of these servers"
+	}
+	for _, n := range s.nodes {
+		if n.IsCluster() {
+			program = "redis-cli -c"
+		}
+		if n.Sentinels != nil || n.Opaque() { // its name need not be the address of a server
+			where = "a primary of each such node"
+		}
+	}
+	return fmt.Sprintf("%s SET %s %s on %s, in the locks' database",
+		program, phrase.Argument(wire.Printable(s.IntactKey())), phrase.Argument(strings.Join(codes, ",")), where)
 }

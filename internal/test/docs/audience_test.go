@@ -20,7 +20,8 @@ var (
 
 	// misuse matches the messages about calls and options that the tools never use so.
 	misuse = regexp.MustCompile(`^redlock: (WithDrift|WithBackoff|WithRestartGuard|WithFenceLife|Shared|Scheduled|Reentrant): |` +
-		`^With(TLS|Trace|Logger)$|^redlock\.(Lock|Locker|FenceGuard)\b|WithTLS: clients that are given|^redlock: the leader's|a wrapped ClusterClient`)
+		`^With(TLS|Trace|Logger)$|^redlock\.(Lock|Locker|FenceGuard)\b|` +
+		`WithTLS: clients that are given|^redlock: the leader's|a wrapped ClusterClient`)
 )
 
 // Package phrase has every text that is only for one audience.
@@ -39,7 +40,8 @@ func TestNoGoNameReachesTheUsersOfAToolAndNoFlagThoseOfTheLibrary(t *testing.T) 
 				return false
 			}
 			text := textOf(n)
-			if text != "" && !misuse.MatchString(text) && !(strings.HasPrefix(name, "cmd/") && strings.Contains(text, "\n")) { // help may explain the library
+			isHelp := strings.HasPrefix(name, "cmd/") && strings.Contains(text, "\n") // it may explain the library
+			if !misuse.MatchString(text) && !isHelp {
 				assert.NotRegexp(t, nameInGo, text, name)
 			}
 			if !isOfTool && !strings.HasSuffix(name, "scripts.go") { // Lua's comments look like flags

@@ -42,7 +42,8 @@ its code, or for a list if no majority has answered.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			codes := strings.Fields(strings.ToLower(strings.ReplaceAll(strings.Join(args, " "), ",", " ")))
 			// The argument is not quoted, because it may be a URL with a password. An empty one comes from a script that has no code.
-			if len(args) > 0 && len(codes) == 0 || slices.ContainsFunc(codes, func(code string) bool { return !validCode.MatchString(code) }) {
+			isInvalid := func(code string) bool { return !validCode.MatchString(code) }
+			if len(args) > 0 && len(codes) == 0 || slices.ContainsFunc(codes, isInvalid) {
 				return cli.UsageError(c, "a code has 8 digits from 0 to f; redlock intact without arguments lists them")
 			}
 			return a.WithNodes(func(ctx context.Context, _ cli.Settings, l *redlock.Locker) error {
