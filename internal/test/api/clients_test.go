@@ -149,16 +149,16 @@ func TestPanicsOfAClientAreErrorsOfItsNode(t *testing.T) {
 	}
 }
 
-type buggyReader struct{}
+type buggyCache struct{ tls.ClientSessionCache }
 
-func (buggyReader) Read([]byte) (int, error) { panic("a bug") }
+func (buggyCache) Get(string) (*tls.ClientSessionState, bool) { panic("a bug") }
 
 func TestAPanicInTheTLSHandshakeIsAnErrorOfTheNode(t *testing.T) {
 	server, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer func() { _ = server.Close() }()
 	l, err := redlock.Open([]string{"rediss://" + server.Addr().String()},
-		redlock.WithTLS(&tls.Config{Rand: buggyReader{}}))
+		redlock.WithTLS(&tls.Config{ClientSessionCache: buggyCache{}}))
 	require.NoError(t, err)
 	defer func() { _ = l.Close() }()
 	require.Eventually(t, func() bool {

@@ -84,7 +84,7 @@ func TestCloseLeavesTheKeyOfAFunctionThatStillRuns(t *testing.T) {
 		requireClasses(t, k.Err(), redlock.ErrLost, redlock.ErrClosed)
 		time.Sleep(9 * time.Second)
 		require.Equal(t, 3, w.Count("job", k.Token()))
-		<-result
+		<-result //nolint:errcheck // only the end of the call matters
 	})
 }
 

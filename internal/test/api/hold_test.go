@@ -174,7 +174,7 @@ func TestARenewalThatArrivesAfterTheReleaseDoesNotEndMinHold(t *testing.T) {
 		for _, f := range w.Nodes[:2] {
 			f.Up.Delay(0)
 		}
-		<-renewed
+		<-renewed //nolint:errcheck // only the end of the call matters
 		time.Sleep(100 * time.Millisecond)
 		require.NoError(t, k.Release(t.Context()))
 		time.Sleep(20 * time.Second)

@@ -144,7 +144,7 @@ func TestLeadWaitsThroughAnOutage(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		cancel()
-		<-c.ended
+		<-c.ended //nolint:errcheck // only the end of the call matters
 		require.Len(w.T, c.reigns, 1)
 	})
 }

@@ -147,7 +147,7 @@ func TestARenewalThatArrivesAfterAConfirmedReleaseIsTakenBack(t *testing.T) {
 		renewing := world.Go(func() error { return k.Renew(t.Context(), time.Minute) })
 		time.Sleep(time.Millisecond)
 		w.Each(func(f *world.Node) { f.Delay(0) }) // for new connections
-		<-renewing
+		<-renewing //nolint:errcheck // only the end of the call matters
 		require.NoError(t, k.Release(t.Context()))
 		w.RequireNoKey("orders")
 		time.Sleep(5 * time.Second)
@@ -185,7 +185,7 @@ func TestARenewalThatArrivesAfterTheReleaseIsTakenBackFromABusyServer(t *testing
 		renewed := world.Go(func() error { return k.Renew(t.Context(), time.Minute) })
 		time.Sleep(time.Millisecond)
 		w.Each(func(f *world.Node) { f.Delay(0) })
-		<-renewed
+		<-renewed //nolint:errcheck // only the end of the call matters
 		require.NoError(t, k.Release(t.Context()))
 		time.Sleep(350 * time.Millisecond)
 		w.Each(func(f *world.Node) {
@@ -387,7 +387,7 @@ func TestAReleaseEndsARenewalUnderWayAtOnce(t *testing.T) {
 		releasing := world.Go(func() error { return k.Release(t.Context()) })
 		require.ErrorIs(t, <-renewing, redlock.ErrReleased)
 		require.Zero(t, time.Since(begin))
-		<-releasing
+		<-releasing //nolint:errcheck // only the end of the call matters
 	})
 }
 
