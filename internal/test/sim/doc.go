@@ -64,6 +64,7 @@
 //	declared absence     … or of one that is cut off while all restart together
 //	stale declaration    declared nodes restart under such a holder, and load the former declaration from a snapshot
 //	lossy failover       old replicas that lack the key of such a holder take over, and new processes ask for it (failover.go)
+//	lone caller          two processes carry their own calls to a single node, which restarts (lonecaller.go)
 //
 // Half of the seeds play these episodes under GuardBrief, where a restore races with the rivals: both kinds of power
 // cuts, stale snapshots, readiness probe, hidden restart, full socket and stopped holder.

@@ -76,6 +76,7 @@ var extraPlots = []plot{
 	{"declared absence", 20, (*plan).onePermit, (*episode).declaredTogether},
 	{"stale declaration", 30, (*plan).startAnew, (*episode).staleDeclaration},
 	{"lossy failover", 50, (*plan).onePermit, (*episode).lossyFailover},
+	{"lone caller", 50, (*plan).nearAndAlone, (*episode).loneCaller},
 }
 
 // drawPlots draws the plot of a seed and its extra plots, unless part names one of them.
