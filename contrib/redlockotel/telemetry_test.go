@@ -296,7 +296,7 @@ func TestGaugesShowHoldersAndTheCauseOfAnOutage(t *testing.T) {
 func TestGaugesShowWhatWouldGoUnnoticed(t *testing.T) {
 	node := miniredis.RunT(t)
 	node.Server().SetPreHook(func(peer *server.Peer, command string, _ ...string) bool {
-		refuses := command == "INFO" || command == "SUBSCRIBE"
+		refuses := command == "SUBSCRIBE" // and miniredis tells no run_id
 		if refuses {
 			peer.WriteError("ERR unknown command '" + command + "'")
 		}

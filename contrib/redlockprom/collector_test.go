@@ -258,7 +258,7 @@ func TestGaugesShowWhoLeadsAndWhyNoProcessDoes(t *testing.T) {
 func TestGaugesShowWhatWouldGoUnnoticed(t *testing.T) {
 	node := miniredis.RunT(t)
 	node.Server().SetPreHook(func(peer *miniserver.Peer, command string, _ ...string) bool {
-		refuses := command == "INFO" || command == "SUBSCRIBE"
+		refuses := command == "SUBSCRIBE" // and miniredis tells no run_id
 		if refuses {
 			peer.WriteError("ERR unknown command '" + command + "'")
 		}

@@ -143,14 +143,14 @@ func TestACallThatMayNotWaitForThePauseFailsAndSaysWhy(t *testing.T) {
 		node.RestartEmpty()
 		rs := over(t, node.Client())
 		ctx := withDeadline(t, 4*time.Second)
-		for _, err := range []error{
-			rs.NewMutex("job").TryLockContext(ctx),
-			rs.NewMutex("job").LockContext(ctx),
-			rs.NewMutex("job", redsync.WithExpiry(time.Hour)).TryLock(),
+		for err, advice := range map[error]string{
+			rs.NewMutex("job").TryLockContext(ctx):                      "REDSYNC_RESTART_GUARD=off",
+			rs.NewMutex("job").LockContext(ctx):                         "REDSYNC_RESTART_GUARD=off",
+			rs.NewMutex("job", redsync.WithExpiry(time.Hour)).TryLock(): "redis-cli SET redlock-greeting-intact",
 		} {
 			require.ErrorAs(t, err, new(*redsync.RedisError))
 			require.ErrorContains(t, err, "ends by itself")
-			require.ErrorContains(t, err, "REDSYNC_RESTART_GUARD=off")
+			require.ErrorContains(t, err, advice)
 		}
 		require.NoError(t, ctx.Err(), "a wait that cannot succeed has used up the deadline")
 	})
