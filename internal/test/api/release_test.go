@@ -147,7 +147,7 @@ func TestARenewalThatArrivesAfterAConfirmedReleaseIsTakenBack(t *testing.T) {
 		renewing := world.Go(func() error { return k.Renew(t.Context(), time.Minute) })
 		time.Sleep(time.Millisecond)
 		w.Each(func(f *world.Node) { f.Delay(0) }) // for new connections
-		<-renewing //nolint:errcheck // only the end of the call matters
+		<-renewing                                 //nolint:errcheck // only the end of the call matters
 		require.NoError(t, k.Release(t.Context()))
 		w.RequireNoKey("orders")
 		time.Sleep(5 * time.Second)
