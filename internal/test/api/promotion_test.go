@@ -228,3 +228,13 @@ func TestAUserWhoCannotStoreTheRecordIsToldWhyEachProcessWaits(t *testing.T) {
 		require.ErrorContains(t, requirePause(t, w.Open()), "in each process until you allow this user the keys redlock-greeting*")
 	})
 }
+
+func TestAServerThatNeverAnswersTheQuestionsForItsRecordGoesDown(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		s := newOldServer(w.Nodes[0]).promote("abcdef12")
+		s.Intercept(func(_ *server.Peer, args []string) bool { return args[0] == "GET" && args[1] == failoverKey })
+		l := w.OpenNow(redlock.WithNodeTimeout(time.Second))
+		time.Sleep(9 * time.Second)
+		require.False(t, l.Stats().Nodes[0].Up)
+	})
+}

@@ -116,8 +116,8 @@ func (w *worker) checkConnectBy(now pulse.Moment) (left time.Duration) {
 		return reviewPeriod // for reviewFault, even if no dial can begin
 	case now.Pulse < w.connectBy:
 		return w.connectBy - now.Pulse
-	case w.promotions.TakesLonger.Swap(false): // the server has answered, and is asked when it was promoted
-		w.connectBy = now.Pulse + 3*w.Timeout
+	case !w.wasExtended && w.promotions.TakesLonger.Load(): // the server has answered, and is asked when it was promoted
+		w.connectBy, w.wasExtended = now.Pulse+3*w.Timeout, true
 		return 3 * w.Timeout
 	case w.Introduced():
 		w.goDown(handshake.LateError{After: w.Timeout}, now)

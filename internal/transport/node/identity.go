@@ -168,7 +168,7 @@ var (
 // connection, because only a greeting finds out all that the guard must know, such as whether the server is loading.
 func (c *conn) meetAgain(id wire.Identity, asked clock.Instant) {
 	n, runID, promotion := c.node, id.Run(), wire.PromotionOf(id.Replication.Text)
-	if first := &c.greeting.Identity; isLoading(first) && !first.IsReplica() && !c.known.Load() {
+	if first := &c.greeting; isLoading(&first.Identity) && !first.Identity.IsReplica() && first.Promotion.ID == "" && !c.known.Load() {
 		c.greeting.Promotion.ID = promotion // it comes with a snapshot, so the start dates it, and a new dial would delay restores
 	}
 	switch {

@@ -30,8 +30,9 @@ type worker struct {
 	extra     time.Duration // see extraTime …
 	extraEnd  clock.Instant // … and when that ends
 
-	wasExcused bool // a dial has failed since the node last went up or down; see dialFailed
-	holdsPulse bool
+	wasExcused  bool // a dial has failed since the node last went up or down; see dialFailed
+	wasExtended bool // connectBy has been moved since the latest connection was made; see checkConnectBy
+	holdsPulse  bool
 
 	// reported is what the hooks have been told of the node's health. Only [worker.report] changes it.
 	reported reports
@@ -215,6 +216,7 @@ func (w *worker) holdPulse(holds bool) {
 func (w *worker) begin(c *conn) state {
 	w.conn = c
 	w.promotions.TakesLonger.Store(false)
+	w.wasExtended = false
 	w.bridged.Store(c.bridge != nil)
 	if c.likeClient {
 		w.tracker.reached = ""
