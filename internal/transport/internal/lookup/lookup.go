@@ -26,8 +26,9 @@ type DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error
 
 // Watcher knows the look-ups of the dials that are under way. The zero value is ready, and safe for concurrent use.
 type Watcher struct {
-	mu    sync.Mutex // guards dials, and the fields of each query
-	dials []*query   // one query for each dial that is under way, the oldest first
+	mu      sync.Mutex // guards the following, and the fields of each query
+	dials   []*query   // one query for each dial that is under way, the oldest first
+	failure error      // the slow look-up in which the latest dial has failed, or nil
 }
 
 // query is the latest look-up of one dial. It is zero if there was none.
@@ -40,10 +41,15 @@ type query struct {
 
 // Watch returns a dialer whose look-ups w sees.
 func (w *Watcher) Watch(dial DialFunc) DialFunc {
-	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+	return func(ctx context.Context, network, addr string) (_ net.Conn, err error) {
 		q := new(query)
 		w.locked(func() { w.dials = append(w.dials, q) })
-		defer w.locked(func() { w.dials = slices.DeleteFunc(w.dials, func(other *query) bool { return other == q }) })
+		defer w.locked(func() {
+			w.dials = slices.DeleteFunc(w.dials, func(other *query) bool { return other == q })
+			if w.failure = nil; wire.BlamesNameServer(err) || err != nil && q.open {
+				w.failure = q.err()
+			}
+		})
 		trace := &httptrace.ClientTrace{
 			DNSStart: func(info httptrace.DNSStartInfo) {
 				w.locked(func() { *q = query{host: info.Host, began: time.Now(), open: true} })
@@ -67,20 +73,33 @@ func (w *Watcher) Err() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, q := range w.dials {
-		took := q.took
-		if q.open {
-			took = time.Since(q.began)
-		}
-		if took >= slow && !wire.MayHoldLogin(q.host) {
-			return fmt.Errorf("the look-up of %s has taken %v (%w)", q.host, clock.Rounded(took), wire.ErrSlowLookUp)
+		if err := q.err(); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// Explain returns err, and adds a note about the name server if a dial that is under way has a slow look-up.
+// err returns nil unless the look-up is slow.
+func (q *query) err() error {
+	took := q.took
+	if q.open {
+		took = time.Since(q.began)
+	}
+	if took < slow || wire.MayHoldLogin(q.host) {
+		return nil
+	}
+	return fmt.Errorf("the look-up of %s has taken %v (%w)", q.host, clock.Rounded(took), wire.ErrSlowLookUp)
+}
+
+// Explain returns err, and adds a note about the name server if a dial that is under way has a slow look-up. So it does if
+// the latest dial has failed in one, because a ClusterClient dials once for all its callers, and can be between two tries.
 func (w *Watcher) Explain(err error) error {
-	if why := w.Err(); why != nil && !errors.Is(err, wire.ErrSlowLookUp) {
+	why := w.Err()
+	if why == nil && !wire.BlamesNameServer(err) {
+		w.locked(func() { why = w.failure })
+	}
+	if why != nil && !errors.Is(err, wire.ErrSlowLookUp) {
 		return fmt.Errorf("%w; %w", err, why)
 	}
 	return err
