@@ -9,9 +9,11 @@ var (
 	InfoReplication = []any{"info", "replication"}
 )
 
-// InfoDefault asks for the default sections, which include the three above and those that package eviction reads. It names no
-// section, because Envoy answers INFO default with nothing.
-var InfoDefault = []any{"info"}
+// Both of these ask for the default sections, which include the three above and those that package eviction reads.
+var (
+	InfoDefault = []any{"info", "default"} // Envoy answers it with nothing
+	InfoPlain   = []any{"info"}            // miniredis panics if it is closed meanwhile
+)
 
 // Identity is what a server has said about itself.
 type Identity struct {
@@ -38,6 +40,11 @@ func (id *Identity) Doubt() error {
 		}
 	}
 	return nil
+}
+
+// IsMiniredis reports whether the server has refused INFO server in the words of miniredis.
+func (id *Identity) IsMiniredis() bool {
+	return strings.HasSuffix(id.Server.Text, "section (server) is not supported")
 }
 
 // IsReplica reports whether the server has said that it is a replica.

@@ -2,11 +2,14 @@ package api
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/alicebob/miniredis/v2/server"
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -54,6 +57,42 @@ func TestAReplicaIsKnownByEitherFormOfINFO(t *testing.T) {
 			answerWith(w.Nodes[0], map[string]string{tells: "role:master\r\n", isEmpty: ""})
 			time.Sleep(3 * time.Second)
 			require.NoError(t, l.Ping(t.Context()), tells)
+		})
+	}
+}
+
+// The proxy answers INFO default with nothing, as Envoy does.
+func TestAFullServerIsKnownBehindAProxyThatAnswersOnlyPlainINFO(t *testing.T) {
+	onEachTransport(t, func(t *testing.T, w *world.World, f *world.Node, open func() *redlock.Locker) {
+		f.Intercept(func(c *server.Peer, args []string) bool {
+			isEmpty := slices.Equal(args, []string{"INFO", "default"})
+			if isEmpty {
+				c.WriteBulk("")
+			}
+			return isEmpty
+		})
+		m, l := mayEvict(f, "volatile-lru", 1000), open()
+		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+		require.ErrorContains(t, err, "nearly full")
+		m.used.Store(500)
+		time.Sleep(11 * time.Second)
+		w.Hold(l, "orders", time.Minute)
+	})
+}
+
+// A question can be under way when a test closes its Locker and then its miniredis. Plain INFO would make that panic.
+func TestMiniredisIsNeverAskedPlainINFO(t *testing.T) {
+	for _, hides := range []bool{false, true} {
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			w.Nodes[0].SetRunID("")
+			w.Nodes[0].Intercept(func(_ *server.Peer, args []string) bool {
+				assert.NotEqual(t, []string{"INFO"}, args)
+				return false
+			})
+			l := openGiven(w, hides, func(*redis.Options) {})
+			w.Hold(l, "orders", time.Minute)
+			time.Sleep(time.Minute)
+			w.Hold(l, "stock", time.Minute)
 		})
 	}
 }

@@ -18,6 +18,9 @@ const identity = "INFO server"
 // hook sees each command before the server does, also the commands of scripts.
 func (n *Node) hook(c *server.Peer, cmd string, args ...string) bool {
 	command := strings.Join(append([]string{strings.ToUpper(cmd)}, args...), " ")
+	if command == "INFO default" { // a server answers both alike, and only Intercept tells them apart
+		command = "INFO"
+	}
 	n.mu.Lock()
 	if n.records && !isTrial(command) {
 		n.seen = append(n.seen, command)

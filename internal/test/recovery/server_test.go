@@ -190,7 +190,7 @@ func (v *server) eval(args []string) wire.Value {
 
 // info returns these sections of INFO, or the default sections. The caller holds site.mu.
 func (v *server) info(sections []string) string {
-	if len(sections) == 0 {
+	if len(sections) == 0 || sections[0] == "default" {
 		sections = []string{"server", "persistence", "replication", "errorstats"}
 	}
 	mode := "standalone"

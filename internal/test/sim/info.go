@@ -35,7 +35,7 @@ func (n *node) info(sections []string) any {
 	if n.modern {
 		text += fmt.Sprintf("server_time_usec:%d\r\n", now.UnixMicro())
 	}
-	if len(sections) == 0 || sections[0] == "replication" {
+	if len(sections) == 0 || sections[0] == "default" || sections[0] == "replication" {
 		text += n.replication()
 	}
 	switch n.report {

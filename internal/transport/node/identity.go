@@ -147,7 +147,7 @@ func (c *conn) readsMemory() bool { return !c.node.Trusted && !c.node.IsCluster(
 // roleQuestion returns the question for the server's role. If memory matters, the same command asks for that too.
 func (c *conn) roleQuestion() []any {
 	if c.readsMemory() && !c.greeting.NeedsSection {
-		return wire.InfoDefault
+		return wire.InfoPlain
 	}
 	return wire.InfoReplication
 }

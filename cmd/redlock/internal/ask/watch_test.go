@@ -114,6 +114,5 @@ func lockerOnOne(t *testing.T) (*miniredis.Miniredis, *redlock.Locker) {
 	l, err := redlock.Open([]string{"redis://" + server.Addr()}, redlock.WithNodeTimeout(20*time.Second))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() })
-	require.NoError(t, l.Ping(t.Context())) // miniredis panics if it is closed while it answers the INFO of a greeting
 	return server, l
 }

@@ -328,7 +328,7 @@ func (l *Link) checkDirectly(ctx context.Context, votes []*keyedCommand) error {
 		about[primary] = append(about[primary], v)
 	}
 	return allAgree(l.cluster.sender, len(primaries), func(i int) (bool, error) {
-		replies, err := l.cluster.sender.SendBy(ctx, primaries[i], append(questions[primaries[i]], wire.InfoDefault)...)
+		replies, err := l.cluster.sender.SendBy(ctx, primaries[i], append(questions[primaries[i]], wire.InfoPlain)...)
 		if err != nil {
 			return false, err
 		}

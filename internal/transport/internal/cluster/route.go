@@ -41,11 +41,11 @@ var (
 	runAndRoleApart = infoQuestion{[][]any{wire.InfoReplication, wire.InfoServer}, runAndRole.script}
 
 	// withMemory asks for the default sections, from which package eviction learns how full the server is.
-	withMemory = infoQuestion{[][]any{wire.InfoDefault}, `return redis.call('INFO')`}
+	withMemory = infoQuestion{[][]any{wire.InfoPlain}, `return redis.call('INFO')`}
 
 	// withCounts asks for the default sections, and for commandstats, from which package slotdate learns that keys have moved.
 	withCounts = infoQuestion{
-		[][]any{wire.InfoDefault, {"info", "commandstats"}},
+		[][]any{wire.InfoPlain, {"info", "commandstats"}},
 		`local info, counts = redis.call('INFO'), redis.pcall('INFO', 'commandstats')
 return info .. (type(counts) == 'string' and counts or '')`,
 	}

@@ -36,7 +36,7 @@ type Greeting struct {
 	Scripting wire.Scripting
 	Promotion Promotion // zero if Greeter.Trusted
 
-	NeedsSection bool // the server tells its role, but not in answer to INFO without a section
+	NeedsSection bool // plain INFO does not tell the role though INFO replication does, or it must not be asked
 }
 
 // SendFunc sends commands as one pipeline. If a reply is missing, it returns the earlier replies and the reason.
@@ -66,15 +66,17 @@ func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 	heard := g.Pulse.Moment()
 	result.RoundTrip = heard.Latency(result.Asked)
 	result.Identity = wire.Identity{Server: replies[0], Persistence: replies[1], Replication: replies[2]}
-	if !g.Trusted {
-		result.takeDefaultInfo(replies[3])
-	}
 	// Without the restart guard, the run_id is not needed, so a failed INFO fails the greeting only if it is known to be temporary.
 	if doubt := result.Identity.Doubt(); doubt != nil && (!g.Trusted || wire.IsPassing(doubt)) {
 		return &wire.Unreached{Err: doubt}
 	}
 	if result.Identity.IsSentinel() && g.Settings != nil {
 		return g.sentinelError(send)
+	}
+	if !g.Trusted {
+		if err := result.readDefaultSections(send, replies[3]); err != nil {
+			return err
+		}
 	}
 	var load error
 	for _, reply := range replies[questions:len(commands)] {
@@ -87,16 +89,25 @@ func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 	return g.datePromotion(send, result, heard.Clock)
 }
 
-// takeDefaultInfo records the reply to INFO without a section. It stands in for INFO replication if it alone tells the role,
-// because a proxy may know only some sections by name.
-func (g *Greeting) takeDefaultInfo(reply wire.Value) {
+// readDefaultSections takes the reply to INFO default. A proxy may know only some sections by name. So if that reply lacks the
+// role, plain INFO is asked too, and stands in for INFO replication if it alone tells the role.
+func (g *Greeting) readDefaultSections(send SendFunc, reply wire.Value) error {
+	isMiniredis := g.Identity.IsMiniredis()
+	if wire.InfoField(reply.Text, "role") == "" && !isMiniredis {
+		replies, err := send(wire.InfoPlain)
+		if err != nil {
+			return err
+		}
+		reply = replies[0]
+	}
 	if reply.Err() == nil {
 		g.Info = reply.Text
 	}
-	g.NeedsSection = g.Info == "" && !wire.IsPassing(reply.Err()) && g.Identity.Role() != ""
-	if g.Identity.Role() == "" && g.Identity.Doubt() == nil && wire.InfoField(g.Info, "role") != "" {
+	g.NeedsSection = isMiniredis || g.Info == "" && !wire.IsPassing(reply.Err()) && g.Identity.Role() != ""
+	if g.Identity.Role() == "" && wire.InfoField(g.Info, "role") != "" {
 		g.Identity.Replication = reply
 	}
+	return nil
 }
 
 // sentinelError says that the server is a Sentinel, and which URL to use. It fills in master_name if the Sentinel knows only one.
