@@ -19,7 +19,8 @@ type Commander interface {
 	// an answer with an error, unless Answer.Unsent is set. Ask does the same for a command outside any lock.
 	Submit(c *node.Call, now clock.Instant) error
 	Ask(args []any, now clock.Instant, heed func(reply wire.Value, err error)) error
-	Ping(try int, heed func(err error)) // calls heed once, with nil if the server has answered
+	AskFirst(args []any, heed func(reply wire.Value)) error // overtakes all queued calls
+	Ping(try int, heed func(err error))                     // calls heed once, with nil if the server has answered
 
 	// Carry is Submit for a small call of a caller that then waits. It may write the call and read its reply, for up to 10 ms.
 	Carry(ctx context.Context, c *node.Call, now clock.Instant) error

@@ -39,5 +39,7 @@ func (g *Guard) MayBeDeclared(node int, r Request, now clock.Instant) bool {
 	return left > 0 && g.pause(node, &n, r, now) < left
 }
 
-// isBrief reports whether the window of a node is the Grace at most.
+// IsBrief reports whether the window of a node is the Grace at most.
+func (g *Guard) IsBrief(node int) bool { return g.isBrief(g.Identity(node)) }
+
 func (s *Settings) isBrief(n *Identity) bool { return s.Brief || n.declared }

@@ -14,7 +14,8 @@ import (
 //     that, unless the restore finds that another client has the key all the same.
 //   - If the only node has restarted, or all together, no node is left that keeps out a client with GuardBrief, with a
 //     shorter TTL, or of another library. So a node that is restored after more than 2 s ([guard.Grace]) has a gap, in
-//     which it may have granted the key to such a client. Under GuardBrief, that holds for every restart.
+//     which it may have granted the key to such a client. Under GuardBrief, and on a node that is declared
+//     intact, that holds for every restart.
 //   - If another server has replaced the node, as in a failover, the replacement counts as a restart of all nodes. A
 //     new Locker may not see the replacement, and then does not wait. So under GuardBrief, which is for a single
 //     node, any other token on the node is taken to belong to a new holder. After a crash, a holder has one try to
@@ -54,7 +55,7 @@ func (l *Lease) isGap(i int, token restoration) bool {
 		return true
 	}
 	g := l.nodes.Guard
-	return g.Brief || g.Identity(i).Replaced || !g.StartedAlone(i)
+	return g.IsBrief(i) || g.Identity(i).Replaced || !g.StartedAlone(i)
 }
 
 func (l *Lease) restorationOn(i int) restoration {
@@ -123,7 +124,7 @@ func (l *Lease) checkKnownGaps() {
 		}
 		switch {
 		case !l.isGap(i, token):
-		case token == late && !g.Brief && !g.Identity(i).Replaced && g.AwaitsNews(i):
+		case token == late && !g.IsBrief(i) && !g.Identity(i).Replaced && g.AwaitsNews(i):
 			unclear++
 		default:
 			known++

@@ -43,6 +43,8 @@ func (t *Table) spawn(f func()) {
 func (t *Table) sleep(d time.Duration) bool { return t.nodes.Sleep(t.nodes.Context(), d) == nil }
 
 func (t *Table) restore(n *nodeset.Node, run int32) {
+	n.Restoring.Add(1)
+	defer n.Restoring.Add(-1)
 	held, kept := t.mayBeForgotten(n)
 	if len(held) > 0 {
 		leases := slices.Clone(held)

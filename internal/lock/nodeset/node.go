@@ -22,6 +22,8 @@ type Node struct {
 	Name     string
 	LastGate bool // it comes last in every key's order of gates, because it is far away
 
+	Restoring atomic.Int32 // how many restores of its runs are under way
+
 	hash     uint64 // the hash of the node's address, for choosing the gate of a key
 	guard    *guard.Guard
 	hooks    Hooks
@@ -142,6 +144,9 @@ func (s *Set) identify(n *Node, reply string, err error, sent, promoted clock.In
 	started := s.Guard.Met(n.Index, info, sent, s.Now())
 	if !known && info.RunID == "" {
 		s.noteHidden(n, err)
+	}
+	if started || n.Restoring.Load() > 0 {
+		s.readBeforeLateRestores(n)
 	}
 	if started {
 		n.hooks.Started(n.Identity().Runs)

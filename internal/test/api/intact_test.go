@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/fakenode"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -76,6 +77,41 @@ func TestADeclarationEndsWithTheRunOfItsNode(t *testing.T) {
 		time.Sleep(250 * time.Millisecond)
 		w.Hold(l, "orders", time.Hour)
 	})
+}
+
+// Two of three nodes restart empty, and the holder cannot restore its key there for 4 s. The third keeps rivals waiting for
+// the pause, unless the two are declared.
+func TestALateHolderLosesItsLockOnlyIfTheNodesWereDeclared(t *testing.T) {
+	for name, test := range map[string]struct {
+		hinder, admit func(f *world.Node)
+		worksOn       time.Duration
+	}{
+		"cut off":           {func(f *world.Node) { f.Refuse(fakenode.ErrRefused) }, func(f *world.Node) { f.Refuse(nil) }, time.Second},
+		"its restores fail": {func(f *world.Node) { failContaining(f, "job", "ERR no") }, func(f *world.Node) { f.Fail(nil) }, time.Second},
+		"its release waits": {func(f *world.Node) { f.Hang(); f.Cut() }, (*world.Node).Resume, 0},
+	} {
+		for isDeclared, want := range map[bool]error{false: nil, true: redlock.ErrLost} {
+			t.Run(fmt.Sprint(name, "/", isDeclared), func(t *testing.T) {
+				world.Run(t, 3, func(t *testing.T, w *world.World) {
+					k := w.Hold(w.Open(redlock.WithNodeTimeout(time.Minute)), "job", time.Hour)
+					for _, f := range w.Nodes[:2] {
+						time.Sleep(time.Second + time.Millisecond)
+						f.MoveSilently()
+						test.hinder(f)
+					}
+					time.Sleep(3 * time.Second)
+					if isDeclared {
+						declare(w.Nodes[0])
+						declare(w.Nodes[1])
+					}
+					time.Sleep(time.Second)
+					time.AfterFunc(time.Millisecond, func() { test.admit(w.Nodes[0]); test.admit(w.Nodes[1]) })
+					time.Sleep(test.worksOn)
+					require.ErrorIs(t, k.Release(t.Context()), want)
+				})
+			})
+		}
+	}
 }
 
 // tellReplication makes a node answer INFO with these lines about replication, and with its uptime since started.

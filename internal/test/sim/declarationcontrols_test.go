@@ -22,6 +22,11 @@ var declarationControls = []control{
 		" || !g.StartedAlone(i)",
 		"",
 	}}},
+	{name: "a late holder reads no declaration", rule: LossIsTold, episode: "declared apart", mutations: []mutation{{
+		"internal/lock/nodeset/node.go",
+		"s.readBeforeLateRestores(n)",
+		"",
+	}}},
 	{name: "any value declares a node", rule: OneHolder, episode: "stale declaration", mutations: []mutation{{
 		"internal/lock/guard/intact.go",
 		"strings.Contains(value, n.code)",

@@ -131,6 +131,9 @@ func (e *episode) declaredTogether() {
 	e.declaredAbsence(func() { e.cutPower(upTo(e.rng, time.Second)) })
 }
 
+// declaredApart is declaredAbsence for nodes that restart seconds apart, so that the holder would trust a late restore.
+func (e *episode) declaredApart() { e.declaredAbsence(e.restartQuorum) }
+
 // startAnew makes a plan whose nodes have only just been started, and in which a rival needs the holder's own key.
 func (p *plan) startAnew(rng *rand.Rand) {
 	p.young = true

@@ -62,6 +62,7 @@
 //	true declaration     restarted nodes lack no lock, and an operator declares them intact (declarations.go)
 //	false declaration    … although they have lost the key of a live holder
 //	declared absence     … or of one that is cut off while all restart together
+//	declared apart       … or seconds apart
 //	stale declaration    declared nodes restart under such a holder, and load the former declaration from a snapshot
 //	lossy failover       old replicas that lack the key of such a holder take over, and new processes ask for it (failover.go)
 //	lone caller          two processes carry their own calls to a single node, which restarts (lonecaller.go)

@@ -74,6 +74,7 @@ var extraPlots = []plot{
 	{"true declaration", 50, (*plan).onePermit, (*episode).trueDeclaration},
 	{"false declaration", 50, (*plan).onePermit, (*episode).falseDeclaration},
 	{"declared absence", 20, (*plan).onePermit, (*episode).declaredTogether},
+	{"declared apart", 20, (*plan).onePermit, (*episode).declaredApart},
 	{"stale declaration", 30, (*plan).startAnew, (*episode).staleDeclaration},
 	{"lossy failover", 50, (*plan).onePermit, (*episode).lossyFailover},
 	{"lone caller", 50, (*plan).nearAndAlone, (*episode).loneCaller},

@@ -97,7 +97,8 @@ func (b *batch) noteCalls(requests []request) {
 // released token is dropped, and other tokens only gain. Those that wake a waiter come after the
 // others, which may free the key.
 const (
-	releasesSeveralKeys = iota
+	leads = iota
+	releasesSeveralKeys
 	releases
 	releasesAndWakes
 	otherCommand
@@ -105,6 +106,8 @@ const (
 
 func (r *request) rank() int {
 	switch {
+	case r.call.isFirst:
+		return leads
 	case r.cmd.Args != nil && r.call.Class == Release:
 		return releasesSeveralKeys
 	case r.cmd.Own():

@@ -34,6 +34,7 @@ type Call struct {
 
 	Restores bool // it is one of many that store the tokens again after a restart; see [Node.TimeToRestore]
 	isDebt   bool
+	isFirst  bool // it overtakes all queued calls
 	outlives bool // it is a debt that has outlived its key, on a slow node that is not watched; see [worker.extraTime]
 }
 

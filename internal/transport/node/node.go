@@ -260,6 +260,13 @@ func (n *Node) Ask(args []any, now clock.Instant, heed func(reply wire.Value, er
 	return n.Submit(&q.Call, now)
 }
 
+// AskFirst is like Ask, but the command overtakes all queued calls. heed gets an empty reply if there is none.
+func (n *Node) AskFirst(args []any, heed func(reply wire.Value)) error {
+	q := newQuestion(args, func(a Answer) { heed(a.Reply) })
+	q.isFirst = true
+	return n.Submit(&q.Call, n.Clock())
+}
+
 // age returns for how long the oldest call, queued or sent, has had no answer. The first contact
 // does not count, because it may take longer. The caller holds n.mu.
 func (n *Node) age(now time.Duration) time.Duration {

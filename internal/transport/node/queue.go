@@ -22,9 +22,12 @@ func (q *queue) push(c *Call) {
 		q.others.remove(isDropped)
 		q.purgeAt = 2 * q.len()
 	}
-	if c.Class == Renew || c.Class == Release {
+	switch {
+	case c.isFirst:
+		q.urgent.items = slices.Insert(q.urgent.items, q.urgent.head, c)
+	case c.Class == Renew, c.Class == Release:
 		q.urgent.push(c)
-	} else {
+	default:
 		q.others.push(c)
 	}
 }
