@@ -39,6 +39,13 @@ func (g *Guard) MayBeDeclared(node int, r Request, now clock.Instant) bool {
 	return left > 0 && g.pause(node, &n, r, now) < left
 }
 
+// MayHideRival reports whether a node has started in the lifetime of this Locker, and a declaration that the guard has not seen
+// would have given it a vote by now.
+func (g *Guard) MayHideRival(node int, now clock.Instant) bool {
+	n := g.Identity(node)
+	return g.StartedSince(node, g.opened) && n.code != "" && !g.isBrief(n) && n.RestoreBy.Over(now)
+}
+
 // IsBrief reports whether the window of a node is the Grace at most.
 func (g *Guard) IsBrief(node int) bool { return g.isBrief(g.Identity(node)) }
 

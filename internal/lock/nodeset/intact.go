@@ -69,7 +69,7 @@ func (s *Set) readDeclaration(n *Node) <-chan struct{} {
 // readBeforeLateRestores asks a restarted node for its declaration, ahead of every restore and release, if other clients may have
 // relied on one already. Holders trust a late restore on a node that has started alone, unless it is declared.
 func (s *Set) readBeforeLateRestores(n *Node) {
-	if id := n.Identity(); s.Len() > 1 && id.Code() != "" && !s.Guard.IsBrief(n.Index) && id.RestoreBy.Over(s.Now()) {
+	if s.Len() > 1 && s.Guard.MayHideRival(n.Index, s.Now()) {
 		// If the node is down again, the next greeting asks.
 		_ = n.AskFirst([]any{"get", s.IntactKey()}, func(reply wire.Value) { s.Guard.Declare(n.Index, reply.Text) })
 	}

@@ -195,6 +195,19 @@ func TestRefusedCallsShareOneReadingAndNodesThatVoteGetNone(t *testing.T) {
 	})
 }
 
+func TestAHolderReadsNoDeclarationUnlessItIsLateForARestart(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		n := w.Nodes[0]
+		n.Record()
+		w.Hold(w.Open(), "job", time.Hour)
+		time.Sleep(5 * time.Second)
+		n.RestartEmpty()
+		time.Sleep(5 * time.Second)
+		require.NotEmpty(t, n.Value("job"))
+		require.Empty(t, n.Commands(intactKey))
+	})
+}
+
 func TestAUserWhoMayNotReadTheDeclarationIsToldTheKey(t *testing.T) {
 	runYoung(t, 1, func(t *testing.T, w *world.World) {
 		node := w.Nodes[0]
