@@ -107,7 +107,7 @@ func (s *kernelSocket) SetDeadline(t time.Time) error {
 	return s.SetWriteDeadline(t)
 }
 
-// loneCaller is a Locker whose node has just lent its connection.
+// loneCaller is a Locker whose node can lend its connection. In runLone, it has just done so.
 type loneCaller struct {
 	*redlock.Locker
 	w      *world.World
@@ -115,20 +115,25 @@ type loneCaller struct {
 	socket atomic.Pointer[kernelSocket] // the first one
 }
 
+func openLone(w *world.World, opts ...redlock.Option) *loneCaller {
+	c := &loneCaller{w: w, node: w.Nodes[0]}
+	c.Locker = w.OpenAt([]world.Endpoint{{Addr: c.node.Addr, Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := c.node.Dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		s := &kernelSocket{Conn: conn, news: make(chan struct{}, 1)}
+		go s.receive()
+		c.socket.CompareAndSwap(nil, s)
+		return s, nil
+	}}}, opts...)
+	return c
+}
+
 func runLone(t *testing.T, test func(t *testing.T, c *loneCaller)) {
 	t.Helper()
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		c := &loneCaller{w: w, node: w.Nodes[0]}
-		c.Locker = w.OpenAt([]world.Endpoint{{Addr: c.node.Addr, Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			conn, err := c.node.Dial(ctx, network, addr)
-			if err != nil {
-				return nil, err
-			}
-			s := &kernelSocket{Conn: conn, news: make(chan struct{}, 1)}
-			go s.receive()
-			c.socket.CompareAndSwap(nil, s)
-			return s, nil
-		}}})
+		c := openLone(w)
 		c.node.Delay(100 * time.Microsecond)
 		c.borrow()
 		test(t, c)
@@ -189,6 +194,57 @@ func TestLargeRareOrHurriedCallsAreLeftToTheWorker(t *testing.T) {
 			require.Equal(t, before, c.carried(), name)
 		})
 	}
+}
+
+func TestADistantNodeAndOneWhoseBatchesAreTracedLendNoConnection(t *testing.T) {
+	for roundTrip, trace := range map[time.Duration]*redlock.Trace{
+		6 * time.Millisecond:   {},
+		100 * time.Microsecond: {NodeDone: func(redlock.NodeInfo) {}},
+	} {
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			w.Nodes[0].Delay(roundTrip)
+			c := openLone(w, redlock.WithTrace(trace))
+			for range 50 {
+				c.cycle("orders")
+			}
+			require.Zero(t, c.carried(), roundTrip)
+		})
+	}
+}
+
+func TestStrayBytesThatComeWithAReplyAreNeverTakenForAGrant(t *testing.T) {
+	runLone(t, func(t *testing.T, c *loneCaller) {
+		c.node.Store("orders", newToken("rival"), time.Minute)
+		c.node.Answer(func(peer *server.Peer, command string) bool {
+			isFirst := strings.HasPrefix(command, "SET first")
+			if isFirst {
+				peer.WriteRaw("+OK\r\n+OK\r\n")
+			}
+			return isFirst
+		})
+		c.w.Hold(c.Locker, "first", time.Minute)
+		_, err := c.TryAcquire(t.Context(), "orders", time.Minute)
+		require.ErrorIs(t, err, redlock.ErrHeld)
+	})
+}
+
+func TestALoneCallerNoticesWithinASecondThatItsServerIsFull(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		memory := mayEvict(w.Nodes[0], "volatile-lru", 500)
+		w.Nodes[0].Delay(time.Millisecond)
+		c := openLone(w)
+		c.borrow()
+		memory.used.Store(1000)
+		for begin := time.Now(); ; {
+			k, err := c.TryAcquire(t.Context(), "orders", time.Minute)
+			if err != nil {
+				require.ErrorContains(t, err, "nearly full")
+				return
+			}
+			require.Less(t, time.Since(begin), time.Second+2*time.Millisecond)
+			require.NoError(t, k.Release(t.Context()))
+		}
+	})
 }
 
 func TestStrayBytesBetweenTwoCallsAreNeverTakenForAGrant(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/alicebob/miniredis/v2/server"
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -131,6 +132,7 @@ func TestOnlyAPromotedServerIsAskedForARecordAndOnlyOnceByEachLocker(t *testing.
 		promoted.Cut()
 		time.Sleep(time.Minute)
 		require.Len(t, promoted.Commands(failoverKey), 2)
+		require.Equal(t, 4, promoted.Dials(), "two for each Locker")
 		require.Empty(t, append(plain.Commands(failoverKey), plain.Commands("CLIENT list")...))
 	})
 }
@@ -169,7 +171,30 @@ func TestAHolderRestoresItsKeyBeforeItStoresTheRecord(t *testing.T) {
 			strings.Join(slices.DeleteFunc(s.Commands(""), func(command string) bool {
 				return !strings.Contains(command, "orders") && !strings.Contains(command, failoverKey)
 			}), "\n"))
+		time.Sleep(20 * time.Second)
+		require.Equal(t, 2, s.Dials())
 	})
+}
+
+// The old replica belongs to a later promotion or run than the one that the greeting has found.
+func TestTheReplicasOfAnotherPromotionDateNothing(t *testing.T) {
+	for name, change := range map[string]func(*oldServer){
+		"promotion": func(s *oldServer) { s.promote("12345678") },
+		"run":       func(s *oldServer) { s.SetRunID("another") },
+	} {
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			s := newOldServer(w.Nodes[0]).promote("abcdef12")
+			s.replicas = "id=7 age=101 idle=0 cmd=replconf\n"
+			s.Intercept(func(_ *server.Peer, args []string) bool {
+				if strings.Join(args, " ") == "CLIENT list type slave" {
+					change(s)
+				}
+				return false
+			})
+			w.Open()
+			require.Equal(t, "SET "+failoverKey+" abcdef12 1000", s.Commands("SET " + failoverKey)[0], name)
+		})
+	}
 }
 
 func TestThePauseAfterAFailoverIsToldAsAPossibilityAndADeclarationEndsIt(t *testing.T) {
@@ -217,7 +242,9 @@ func TestTheFirstContactWithADistantServerHasTimeToDateItsPromotion(t *testing.T
 		s := newOldServer(w.Nodes[0]).promote("abcdef12")
 		s.replicas = "id=7 age=101 idle=0 cmd=replconf\n"
 		s.Up.Delay(290 * time.Millisecond)
-		l := w.OpenNow(redlock.WithTrace(&redlock.Trace{NodeDown: func(_ string, err error) { t.Error(err) }}))
+		l := openGiven(w, false, func(o *redis.Options) {
+			slowDials(o, new(atomic.Int32), func() time.Duration { return 290 * time.Millisecond })
+		}, redlock.WithTrace(&redlock.Trace{NodeDown: func(_ string, err error) { t.Error(err) }}))
 		w.Hold(l, "orders", pauseTTL)
 	})
 }

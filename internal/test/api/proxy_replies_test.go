@@ -57,6 +57,11 @@ func TestAReplicaIsKnownByEitherFormOfINFO(t *testing.T) {
 			answerWith(w.Nodes[0], map[string]string{tells: "role:master\r\n", isEmpty: ""})
 			time.Sleep(3 * time.Second)
 			require.NoError(t, l.Ping(t.Context()), tells)
+
+			answerWith(w.Nodes[0], map[string]string{tells: "role:slave\r\n", isEmpty: ""})
+			time.Sleep(11 * time.Second)
+			_, err = l.TryAcquire(t.Context(), "orders", time.Minute)
+			require.ErrorContains(t, err, "replica", "%s, after a demotion", tells)
 		})
 	}
 }
