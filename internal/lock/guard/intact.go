@@ -17,6 +17,9 @@ import (
 // Code returns what a declaration must contain to cover the node's present run, or "" if the node has told none.
 func (n *Identity) Code() string { return n.code }
 
+// IsDeclared reports whether the guard has seen a declaration of the node's present run.
+func (n *Identity) IsDeclared() bool { return n.declared }
+
 // Declare takes the value under a node's key for declarations.
 func (g *Guard) Declare(node int, value string) {
 	g.mu.Lock()
@@ -46,7 +49,5 @@ func (g *Guard) MayHideRival(node int, now clock.Instant) bool {
 	return g.StartedSince(node, g.opened) && n.code != "" && !g.isBrief(n) && n.RestoreBy.Over(now)
 }
 
-// IsBrief reports whether the window of a node is the Grace at most.
-func (g *Guard) IsBrief(node int) bool { return g.isBrief(g.Identity(node)) }
-
+// isBrief reports whether the window of a node is the Grace at most.
 func (s *Settings) isBrief(n *Identity) bool { return s.Brief || n.declared }

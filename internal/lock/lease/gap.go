@@ -14,8 +14,8 @@ import (
 //     that, unless the restore finds that another client has the key all the same.
 //   - If the only node has restarted, or all together, no node is left that keeps out a client with GuardBrief, with a
 //     shorter TTL, or of another library. So a node that is restored after more than 2 s ([guard.Grace]) has a gap, in
-//     which it may have granted the key to such a client. Under GuardBrief, and on a node that is declared
-//     intact, that holds for every restart.
+//     which it may have granted the key to such a client. Under GuardBrief, and on a node that was declared
+//     intact before the restore, that holds for every restart.
 //   - If another server has replaced the node, as in a failover, the replacement counts as a restart of all nodes. A
 //     new Locker may not see the replacement, and then does not wait. So under GuardBrief, which is for a single
 //     node, any other token on the node is taken to belong to a new holder. After a crash, a holder has one try to
@@ -36,6 +36,7 @@ type restoration uint8
 const (
 	inTime    restoration = iota // the token was back in time, can still be back in time, or was never gone
 	late                         // the restore found the key free, but another client may have held it meanwhile
+	exposed                      // like late, and the node was declared intact by then, so no rival had to wait
 	overdue                      // a restore has failed, the token is still missing, and other clients may get the key now
 	overtaken                    // another token was there, and may belong to a new holder
 )
@@ -51,11 +52,11 @@ func (l *Lease) isGap(i int, token restoration) bool {
 	switch token {
 	case inTime:
 		return false
-	case overtaken:
+	case overtaken, exposed:
 		return true
 	}
 	g := l.nodes.Guard
-	return g.IsBrief(i) || g.Identity(i).Replaced || !g.StartedAlone(i)
+	return g.Brief || token == overdue && g.Identity(i).IsDeclared() || g.Identity(i).Replaced || !g.StartedAlone(i)
 }
 
 func (l *Lease) restorationOn(i int) restoration {
@@ -108,6 +109,8 @@ func (l *Lease) noteGap(i int, outcome wire.Outcome, needed clock.Instant) {
 		p.found = inTime
 	case outcome == wire.OtherToken:
 		p.found = overtaken
+	case id.IsDeclared():
+		p.found = exposed
 	default:
 		p.found = late
 	}
@@ -124,7 +127,7 @@ func (l *Lease) checkKnownGaps() {
 		}
 		switch {
 		case !l.isGap(i, token):
-		case token == late && !g.IsBrief(i) && !g.Identity(i).Replaced && g.AwaitsNews(i):
+		case token == late && !g.Brief && !g.Identity(i).Replaced && g.AwaitsNews(i):
 			unclear++
 		default:
 			known++

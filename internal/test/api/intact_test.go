@@ -114,6 +114,24 @@ func TestALateHolderLosesItsLockOnlyIfTheNodesWereDeclared(t *testing.T) {
 	}
 }
 
+func TestADeclarationAfterALateRestoreCostsNoLock(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k := w.Hold(l, "job", time.Hour)
+		for _, f := range w.Nodes[:2] {
+			time.Sleep(5 * time.Second)
+			f.MoveSilently()
+			f.Refuse(fakenode.ErrRefused)
+			time.Sleep(3 * time.Second)
+			f.Refuse(nil)
+		}
+		time.Sleep(5 * time.Second)
+		w.Each(declare)
+		w.Hold(l, "orders", time.Hour) // so that the Locker reads the declarations
+		require.NoError(t, k.Release(t.Context()))
+	})
+}
+
 // tellReplication makes a node answer INFO with these lines about replication, and with its uptime since started.
 func tellReplication(f *world.Node, started time.Time, lines string) {
 	f.Answer(func(c *server.Peer, command string) bool {

@@ -101,7 +101,7 @@ var episodeControls = []control{
 	}}},
 	{name: "GuardBrief excuses a late restore", rule: LossIsTold, episode: "brief absence", mutations: []mutation{{
 		"internal/lock/lease/gap.go",
-		"return g.IsBrief(i) || ",
+		"return g.Brief || ",
 		"return ",
 	}}},
 	{name: "a new Locker trusts young nodes after 2 s", rule: OneHolder, episode: "absent holder", mutations: []mutation{{
