@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -69,9 +70,11 @@ func TestAReplicaIsKnownByEitherFormOfINFO(t *testing.T) {
 // The proxy answers INFO default with nothing, as Envoy does.
 func TestAFullServerIsKnownBehindAProxyThatAnswersOnlyPlainINFO(t *testing.T) {
 	onEachTransport(t, func(t *testing.T, w *world.World, f *world.Node, open func() *redlock.Locker) {
+		var inVain atomic.Int32
 		f.Intercept(func(c *server.Peer, args []string) bool {
 			isEmpty := slices.Equal(args, []string{"INFO", "default"})
 			if isEmpty {
+				inVain.Add(1)
 				c.WriteBulk("")
 			}
 			return isEmpty
@@ -80,8 +83,10 @@ func TestAFullServerIsKnownBehindAProxyThatAnswersOnlyPlainINFO(t *testing.T) {
 		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
 		require.ErrorContains(t, err, "nearly full")
 		m.used.Store(500)
+		f.Cut()
 		time.Sleep(11 * time.Second)
 		w.Hold(l, "orders", time.Minute)
+		require.LessOrEqual(t, inVain.Load(), int32(1), "later greetings take no further round trip")
 	})
 }
 

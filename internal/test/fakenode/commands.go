@@ -45,6 +45,8 @@ func (n *Node) hook(c *server.Peer, cmd string, args ...string) bool {
 	case command == "INFO" && runID != "":
 		c.WriteBulk(about(runID, uptime) + "redis_version:7.0.15\r\n" + replication(runID) +
 			"maxmemory_policy:noeviction\r\naof_enabled:1\r\n")
+	case command == "INFO" && len(args) == 0: // miniredis would panic if it were closed meanwhile
+		c.WriteBulk("# Clients\r\nconnected_clients:1\r\n")
 	case command == "CONFIG get append*":
 		c.WriteStrings([]string{"appendonly", "yes", "appendfsync", "always"})
 	default:

@@ -89,6 +89,7 @@ type Node struct {
 	suspects suspects       // with a bridge; see lane.go
 
 	promotions handshake.Promotions
+	asksPlain  atomic.Bool // see handshake.Greeter
 
 	wake   chan struct{} // 1 place; see rouse
 	exited chan struct{} // closed by the worker as its last act
@@ -179,7 +180,7 @@ func Beside(o Options, settings *redis.Options, client *redis.Client) *Node {
 func (n *Node) greeter() handshake.Greeter {
 	return handshake.Greeter{
 		Settings: n.settings, Pulse: n.Pulse, Scripts: slices.DeleteFunc(slices.Clone(n.Scripts), n.isLoadedLater),
-		Release: n.Release, Prefix: n.Prefix, Trusted: n.Trusted, Promotions: &n.promotions,
+		Release: n.Release, Prefix: n.Prefix, Trusted: n.Trusted, Promotions: &n.promotions, AsksPlain: &n.asksPlain,
 	}
 }
 

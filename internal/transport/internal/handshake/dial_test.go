@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,7 +25,7 @@ func withServer(t *testing.T, test func(t *testing.T, server *fakenode.Node, d *
 		server, script := fakenode.New(t, 0), wire.ScriptOf("return 0")
 		defer server.End()
 		test(t, server, &Dialer{Greeter: Greeter{
-			Pulse: pulse.New(clock.Now), Scripts: []wire.Script{script}, Release: script,
+			Pulse: pulse.New(clock.Now), Scripts: []wire.Script{script}, Release: script, AsksPlain: new(atomic.Bool),
 			Settings: address.Tuned(&redis.Options{Addr: server.Addr, Dialer: server.Dial}, time.Second),
 		}})
 	})

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -24,7 +25,8 @@ type Greeter struct {
 	Prefix   string        // the prefix of all keys, or ""; the call of Release uses it, as an ACL may forbid other keys
 	Trusted  bool          // the restart guard is off, so a restart of the server does not matter
 
-	Promotions *Promotions // must be set unless Trusted, or no server was promoted
+	Promotions *Promotions  // must be set unless Trusted, or no server was promoted
+	AsksPlain  *atomic.Bool // must be set unless Trusted; an earlier greeting of this node has needed plain INFO
 }
 
 // Greeting is what a greeting has found out.
@@ -47,7 +49,10 @@ type SendFunc func(commands ...[]any) ([]wire.Value, error)
 // If send has to log in first, it may reset result.Asked afterwards, so that the round trip excludes the login.
 func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 	commands := [][]any{wire.InfoServer, wire.InfoPersistence, wire.InfoReplication}
-	if !g.Trusted {
+	isPlain := !g.Trusted && g.AsksPlain.Load()
+	if isPlain {
+		commands = append(commands, wire.InfoPlain)
+	} else if !g.Trusted {
 		commands = append(commands, wire.InfoDefault)
 	}
 	questions := len(commands)
@@ -74,7 +79,7 @@ func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 		return g.sentinelError(send)
 	}
 	if !g.Trusted {
-		if err := result.readDefaultSections(send, replies[3]); err != nil {
+		if err := g.readDefaultSections(send, replies[3], isPlain, result); err != nil {
 			return err
 		}
 	}
@@ -89,23 +94,24 @@ func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 	return g.datePromotion(send, result, heard.Clock)
 }
 
-// readDefaultSections takes the reply to INFO default. A proxy may know only some sections by name. So if that reply lacks the
-// role, plain INFO is asked too, and stands in for INFO replication if it alone tells the role.
-func (g *Greeting) readDefaultSections(send SendFunc, reply wire.Value) error {
-	isMiniredis := g.Identity.IsMiniredis()
-	if wire.InfoField(reply.Text, "role") == "" && !isMiniredis {
+// readDefaultSections takes the reply for the default sections. A proxy may know only some sections by name. So if INFO default
+// lacks the role, plain INFO is asked too, and from then on instead. It stands in for INFO replication if it alone tells the role.
+func (g *Greeter) readDefaultSections(send SendFunc, reply wire.Value, isPlain bool, result *Greeting) error {
+	id := &result.Identity
+	if !isPlain && wire.InfoField(reply.Text, "role") == "" && !id.IsMiniredis() {
 		replies, err := send(wire.InfoPlain)
 		if err != nil {
 			return err
 		}
 		reply = replies[0]
+		g.AsksPlain.Store(reply.Err() == nil)
 	}
 	if reply.Err() == nil {
-		g.Info = reply.Text
+		result.Info = reply.Text
 	}
-	g.NeedsSection = isMiniredis || g.Info == "" && !wire.IsPassing(reply.Err()) && g.Identity.Role() != ""
-	if g.Identity.Role() == "" && wire.InfoField(g.Info, "role") != "" {
-		g.Identity.Replication = reply
+	result.NeedsSection = id.IsMiniredis() || result.Info == "" && !wire.IsPassing(reply.Err()) && id.Role() != ""
+	if id.Role() == "" && wire.InfoField(result.Info, "role") != "" {
+		id.Replication = reply
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package opaque
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -45,7 +46,7 @@ func newRig(t *testing.T, visit func(ctx context.Context, args []any)) *rig {
 		return next(ctx, cmds)
 	}))
 	cfg := Config{Renames: func() { r.renames = true }}
-	cfg.Greeter = handshake.Greeter{Pulse: pulse.New(clock.Now), Scripts: []wire.Script{script}, Release: script}
+	cfg.Greeter = handshake.Greeter{Pulse: pulse.New(clock.Now), Scripts: []wire.Script{script}, Release: script, AsksPlain: new(atomic.Bool)}
 	cfg.Timeout = time.Second
 	var err error
 	r.link, err = New(cfg, client).Connect(t.Context(), noHistory{}, false)
