@@ -60,14 +60,16 @@ func (l *Lease) isGap(i int, token restoration) bool {
 }
 
 func (l *Lease) restorationOn(i int) restoration {
-	if found := l.on[i].found; found != inTime {
+	found := l.on[i].found
+	mayBeOutdated := found == late && l.nodes.Guard.Identity(i).IsDeclared() // it may be about an earlier run, which had no gap
+	if found != inTime && !mayBeOutdated {
 		return found
 	}
 	tryFailed := l.on[i].missed == l.nodes.Guard.Identity(i).Runs // a restore has failed since the node's latest start
 	if tryFailed && !l.noteIntact(i) && l.forgot(i) && l.table.exposedAt(i).Over(l.nodes.Now()) {
 		return overdue
 	}
-	return inTime
+	return found
 }
 
 // noteIntact reports whether node i is a Cluster that has kept the token. If so, it records that the node's present run has
@@ -101,6 +103,8 @@ func (l *Lease) noteGap(i int, outcome wire.Outcome, needed clock.Instant) {
 	isLate := id.RestoreBy.Over(needed)
 	votedAtOnce := id.Replaced && l.nodes.Guard.Brief || id.Contested
 	switch p := &l.on[i]; {
+	case outcome == wire.Done && p.found == late && id.IsDeclared(): // a restore was cut off, and so was the reading before it
+		p.found = exposed
 	case outcome == wire.Done: // the token was there already, from the node's disk or from a restore that has been judged
 	case outcome == wire.Unknown && p.found == overtaken:
 	case outcome == wire.OtherToken && votedAtOnce:

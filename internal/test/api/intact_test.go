@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -114,15 +115,59 @@ func TestALateHolderLosesItsLockOnlyIfTheNodesWereDeclared(t *testing.T) {
 	}
 }
 
+// restartUnseen restarts a node without its keys, 5 s from now, and returns when it is too late to restore them. The node refuses
+// connections until the test ends that.
+func restartUnseen(f *world.Node) {
+	time.Sleep(5 * time.Second)
+	f.MoveSilently()
+	f.Refuse(fakenode.ErrRefused)
+	time.Sleep(3 * time.Second)
+}
+
+func TestALateHolderLearnsOfADeclarationAlthoughTheRepliesToItsFirstRestoreAreLost(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k, first := w.Hold(w.Open(), "job", time.Hour), w.Nodes[0]
+		var isCut atomic.Bool
+		first.Delay(2 * time.Millisecond)
+		first.Intercept(func(_ *server.Peer, args []string) bool {
+			if args[0] == "GET" && args[1] == intactKey && !isCut.Swap(true) {
+				first.Mute()
+				time.AfterFunc(20*time.Millisecond, func() { first.Cut(); first.Resume() })
+			}
+			return false
+		})
+		for _, f := range w.Nodes[:2] {
+			restartUnseen(f)
+			declare(f)
+			f.Refuse(nil)
+		}
+		time.Sleep(5 * time.Second)
+		require.ErrorIs(t, k.Err(), redlock.ErrLost)
+	})
+}
+
+func TestAnEarlierLateRestoreDoesNotHideThatAKeyIsMissingOnDeclaredNodes(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "job", time.Hour)
+		restartUnseen(w.Nodes[0])
+		w.Nodes[0].Refuse(nil)
+		for _, f := range w.Nodes[:2] {
+			restartUnseen(f)
+			failContaining(f, "job", "ERR no")
+			declare(f)
+			f.Refuse(nil)
+		}
+		time.Sleep(5 * time.Second)
+		require.ErrorIs(t, k.Err(), redlock.ErrLost)
+	})
+}
+
 func TestADeclarationAfterALateRestoreCostsNoLock(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.Open()
 		k := w.Hold(l, "job", time.Hour)
 		for _, f := range w.Nodes[:2] {
-			time.Sleep(5 * time.Second)
-			f.MoveSilently()
-			f.Refuse(fakenode.ErrRefused)
-			time.Sleep(3 * time.Second)
+			restartUnseen(f)
 			f.Refuse(nil)
 		}
 		time.Sleep(5 * time.Second)
