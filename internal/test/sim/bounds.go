@@ -76,6 +76,11 @@ func (p plan) settling() time.Duration {
 	return stretched(2*probeMax+2*p.clientTimeout()+5*p.timeout(), p.lag())
 }
 
+// undoing is how long the effect of a late command may last, if a message takes way.
+func (p plan) undoing(way time.Duration) time.Duration {
+	return stretched(2*p.timeout(), p.lag()) + 6*way
+}
+
 // lag is the rate of the slowest locker's clock, in ppm.
 func (p plan) lag() int { return slices.Min(p.lags) }
 

@@ -91,6 +91,7 @@ type checker struct {
 	tokens     map[string]int          // by owner: how many were seen
 	aliases    map[string]string       // by token
 	excused    map[string]bool         // by node and token: stored too late to be undone
+	resent     time.Time               // when a command that the kernel sent again has last stored a token
 	closed     map[string]bool         // by name of a Locker: nobody pays what it owes
 	fences     *fences
 	hands      map[string]*handOvers // by waiting list, for the line of the finale
@@ -284,11 +285,21 @@ func (c *checker) meets(e execution, o *operation, token string) {
 	case has(e.before, token) < has(e.after, token):
 		outlastsRepeats := e.late == strayed || e.late == resent && o.granted(token)
 		c.excused[excuse(e.node.id, token)] = c.plan.hidden && outlastsRepeats && c.tooLate(o, token)
+		if e.late == resent {
+			c.resent = time.Now()
+		}
 		if has(e.after, token) == all {
 			_, permit := words.SplitPermit(e.keys[slices.Index(e.after, token)])
 			c.grants(o, token, permit)
 		}
 	}
+}
+
+// sinceResent returns how long ago a command that the kernel sent again has last stored a token.
+func (c *checker) sinceResent() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return time.Since(c.resent)
 }
 
 // tooLate reports whether a late command stored a token after the release had been sent and

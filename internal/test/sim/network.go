@@ -52,7 +52,7 @@ func (e *episode) partition(l *locker, call func()) {
 	if e.plan.hidden {
 		time.Sleep(e.plan.settling())
 	}
-	undoing := stretched(2*e.plan.timeout(), e.plan.lag()) + 6*e.way
+	undoing := e.plan.undoing(e.way)
 	time.Sleep(time.Until(begin.Add(lasts + untilResent(lasts) + undoing)))
 	time.Sleep(time.Until(time.Unix(0, arrived.Load()).Add(undoing))) // the command may have left later than begin
 	for _, n := range e.nodes {

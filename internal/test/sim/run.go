@@ -92,6 +92,14 @@ func (w *world) settle() {
 		time.Sleep(stretched(w.plan.longestHold(), -maxLag))
 	}
 	time.Sleep(w.plan.settling())
+	var way time.Duration
+	for _, l := range w.lockers {
+		way = max(way, l.way())
+	}
+	// Behind wrapped clients, a kernel can send an attempt again long after the last fault, and so just before this check.
+	for undoing := w.plan.undoing(way); w.plan.hidden && w.check.sinceResent() < undoing; {
+		time.Sleep(undoing - w.check.sinceResent())
+	}
 	for _, n := range w.nodes {
 		for _, key := range w.plan.lockKeys() {
 			for _, token := range n.tokens(key) {
