@@ -34,11 +34,11 @@ import (
 type restoration uint8
 
 const (
-	inTime    restoration = iota // the token was back in time, can still be back in time, or was never gone
-	late                         // the restore found the key free, but another client may have held it meanwhile
-	exposed                      // like late, and the node was declared intact by then, so no rival had to wait
-	overdue                      // a restore has failed, the token is still missing, and other clients may get the key now
-	overtaken                    // another token was there, and may belong to a new holder
+	inTime          restoration = iota // the token was back in time, can still be back in time, or was never gone
+	late                               // the restore found the key free, but another client may have held it meanwhile
+	lateAndDeclared                    // like late, and the node was declared intact by then, so no rival had to wait
+	overdue                            // a restore has failed, the token is still missing, and other clients may get the key now
+	overtaken                          // another token was there, and may belong to a new holder
 )
 
 // hasGapOn reports whether node i may have given the key to another client. The caller holds l.mu, as for all Lease methods below.
@@ -52,7 +52,7 @@ func (l *Lease) isGap(i int, token restoration) bool {
 	switch token {
 	case inTime:
 		return false
-	case overtaken, exposed:
+	case overtaken, lateAndDeclared:
 		return true
 	}
 	g := l.nodes.Guard
@@ -61,7 +61,8 @@ func (l *Lease) isGap(i int, token restoration) bool {
 
 func (l *Lease) restorationOn(i int) restoration {
 	found := l.on[i].found
-	mayBeOutdated := found == late && l.nodes.Guard.Identity(i).IsDeclared() // it may be about an earlier run, which had no gap
+	// A harmless late restore of an earlier run must not hide that the token is missing now, while a declared run votes.
+	mayBeOutdated := found == late && l.nodes.Guard.Identity(i).IsDeclared()
 	if found != inTime && !mayBeOutdated {
 		return found
 	}
@@ -103,8 +104,9 @@ func (l *Lease) noteGap(i int, outcome wire.Outcome, needed clock.Instant) {
 	isLate := id.RestoreBy.Over(needed)
 	votedAtOnce := id.Replaced && l.nodes.Guard.Brief || id.Contested
 	switch p := &l.on[i]; {
-	case outcome == wire.Done && p.found == late && id.IsDeclared(): // a restore was cut off, and so was the reading before it
-		p.found = exposed
+	case outcome == wire.Done && p.found == late && id.IsDeclared():
+		// A late restore has stored the token, but its reply was lost, and with it the reply that showed the declaration.
+		p.found = lateAndDeclared
 	case outcome == wire.Done: // the token was there already, from the node's disk or from a restore that has been judged
 	case outcome == wire.Unknown && p.found == overtaken:
 	case outcome == wire.OtherToken && votedAtOnce:
@@ -114,7 +116,7 @@ func (l *Lease) noteGap(i int, outcome wire.Outcome, needed clock.Instant) {
 	case outcome == wire.OtherToken:
 		p.found = overtaken
 	case id.IsDeclared():
-		p.found = exposed
+		p.found = lateAndDeclared
 	default:
 		p.found = late
 	}

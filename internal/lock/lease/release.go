@@ -187,7 +187,7 @@ func (l *Lease) newDeletion(cmd *command, gate int, now clock.Instant) *deletion
 
 // whyUnconfirmed returns why node i refuses a release, if no reply to this round tells that. The caller holds l.mu.
 func (l *Lease) whyUnconfirmed(i int) error {
-	if found := l.on[i].found; found == exposed || found == late && l.isGap(i, late) {
+	if found := l.on[i].found; found == lateAndDeclared || found == late && l.isGap(i, late) {
 		return errRestoredLate
 	}
 	return ErrMissing

@@ -124,25 +124,55 @@ func restartUnseen(f *world.Node) {
 	time.Sleep(3 * time.Second)
 }
 
-func TestALateHolderLearnsOfADeclarationAlthoughTheRepliesToItsFirstRestoreAreLost(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		k, first := w.Hold(w.Open(), "job", time.Hour), w.Nodes[0]
-		var isCut atomic.Bool
-		first.Delay(2 * time.Millisecond)
-		first.Intercept(func(_ *server.Peer, args []string) bool {
-			if args[0] == "GET" && args[1] == intactKey && !isCut.Swap(true) {
-				first.Mute()
-				time.AfterFunc(20*time.Millisecond, func() { first.Cut(); first.Resume() })
+func TestALateRestoreWhoseReplyIsLostCostsTheLockOnlyOnDeclaredNodes(t *testing.T) {
+	for isDeclared, want := range map[bool]error{false: nil, true: redlock.ErrLost} {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			k := w.Hold(w.Open(), "job", time.Hour)
+			for _, f := range w.Nodes[:2] {
+				var isCut atomic.Bool
+				f.Delay(2 * time.Millisecond)
+				f.Intercept(func(_ *server.Peer, args []string) bool {
+					if args[0] == "GET" && args[1] == intactKey && !isCut.Swap(true) {
+						f.Mute()
+						time.AfterFunc(20*time.Millisecond, func() { f.Cut(); f.Resume() })
+					}
+					return false
+				})
+				restartUnseen(f)
+				if isDeclared {
+					declare(f)
+				}
+				f.Refuse(nil)
 			}
-			return false
+			time.Sleep(5 * time.Second)
+			require.ErrorIs(t, k.Err(), want)
 		})
+	}
+}
+
+func TestALateHolderKeepsItsLockOnDeclaredNodesThatHaveKeptItsKey(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "job", time.Hour)
 		for _, f := range w.Nodes[:2] {
 			restartUnseen(f)
+			f.Store("job", k.Token(), time.Hour) // as from its disk
 			declare(f)
 			f.Refuse(nil)
 		}
 		time.Sleep(5 * time.Second)
-		require.ErrorIs(t, k.Err(), redlock.ErrLost)
+		require.NoError(t, k.Release(t.Context()))
+	})
+}
+
+func TestAReleaseSaysWhyADeclaredNodeThatHasItsTokenDoesNotConfirmIt(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "job", time.Hour)
+		restartUnseen(w.Nodes[0])
+		declare(w.Nodes[0])
+		w.Nodes[0].Refuse(nil)
+		time.Sleep(5 * time.Second)
+		w.Nodes[1].Server().Del("job")
+		require.ErrorContains(t, k.Release(t.Context()), "for a time after a restart")
 	})
 }
 

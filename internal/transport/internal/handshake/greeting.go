@@ -95,8 +95,8 @@ func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 }
 
 // readDefaultSections takes the reply for the default sections. A proxy may know only some sections by name. So if INFO default
-// lacks the role, plain INFO is asked too, and later greetings ask only that if it is answered. It stands in for INFO replication
-// if it alone tells the role.
+// lacks the role, plain INFO is asked too, and once the server has answered that, later greetings ask only plain INFO. The default
+// sections stand in for INFO replication if they alone tell the role.
 func (g *Greeter) readDefaultSections(send SendFunc, reply wire.Value, isPlain bool, result *Greeting) error {
 	id := &result.Identity
 	if !isPlain && wire.InfoField(reply.Text, "role") == "" && !id.IsMiniredis() {
