@@ -79,3 +79,22 @@ func TestTheManualsLineForTestsDeclaresItsServer(t *testing.T) {
 	require.Equal(t, "OK\n", string(output))
 	require.Equal(t, outcome{}, runRedlock(t, server.URL(), "exit", job...))
 }
+
+func TestTheManualsLineForAFirstDeployDeclaresAllNodes(t *testing.T) {
+	t.Parallel()
+	need.Program(t, "awk")
+	lines := regexp.MustCompile(`(?m)^redlock intact \$\(.*$`).FindAllString(readPage(t, "docs/safety.md"), -1)
+	require.Len(t, lines, 1)
+	servers := redistest.FreshForTest(t, 2)
+	nodes := servers[0].URL() + "," + servers[1].URL()
+	job := []string{"run", "job", "--ttl", "10m", "--", roletest.Program(), "0"}
+	offeredLine(t, runRedlock(t, nodes, "exit", job...))
+
+	dir := t.TempDir()
+	require.NoError(t, os.Symlink(roletest.Program(), filepath.Join(dir, "redlock")))
+	pasted := exec.CommandContext(t.Context(), "sh", "-c", lines[0])
+	pasted.Env = append(redlockCommand(nodes, "").Env, "PATH="+dir+":"+os.Getenv("PATH"))
+	output, err := pasted.CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	require.Equal(t, outcome{}, runRedlock(t, nodes, "exit", job...))
+}
