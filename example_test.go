@@ -62,30 +62,32 @@ func ExampleLocker_TryAcquire() {
 	defer locker.Close()
 
 	charged := make(map[string]bool) // in your database
-	handle := func(ctx context.Context, worker, order string, charge func()) error {
-		ctx = context.WithoutCancel(ctx) // or a deploy could cancel the record of a charge, and the retry would charge again
+	handle := func(ctx context.Context, worker, order string, charge func(context.Context)) error {
 		lock, err := locker.TryAcquire(ctx, "lock:order:"+order, 20*time.Second, redlock.AutoRenew())
 		if err != nil {
 			return err // also ErrHeld, so that the queue retries
 		}
 		defer lock.Release(ctx)
+		// A deploy must not cancel the record of a charge, because the retry would charge again.
+		ctx, cancel := lock.Context(context.WithoutCancel(ctx))
+		defer cancel()
 
 		if charged[order] {
 			fmt.Println(worker, "skips: the order is paid")
 			return nil
 		}
-		charge() // if yours fails, return its error here
+		charge(ctx) // if yours fails, return its error here
 		charged[order] = true
 		return nil
 	}
 
-	deliver := func(worker string, charge func()) { // stands for your queue
+	deliver := func(worker string, charge func(context.Context)) { // stands for your queue
 		if err := handle(context.Background(), worker, "4711", charge); err != nil {
 			fmt.Println(worker, "asks for a retry; held:", errors.Is(err, redlock.ErrHeld))
 		}
 	}
-	chargeAgain := func() { fmt.Println("charged twice") }
-	deliver("first worker", func() {
+	chargeAgain := func(context.Context) { fmt.Println("charged twice") }
+	deliver("first worker", func(context.Context) {
 		fmt.Println("first worker charges")
 		deliver("second worker", chargeAgain) // a duplicate arrives meanwhile
 	})

@@ -81,9 +81,11 @@ type Orders interface {
 }
 
 func pay(ctx context.Context, locker *redlock.Locker, orders Orders, account, order string) error {
-	// A client that hangs up must not cut off its charge, because its retry would begin a second one.
-	ctx = context.WithoutCancel(ctx)
-	return locker.Do(ctx, "lock:account:"+account, 20*time.Second, func(ctx context.Context, _ *redlock.Lock) error {
+	return locker.Do(ctx, "lock:account:"+account, 20*time.Second, func(ctx context.Context, lock *redlock.Lock) error {
+		// A client that hangs up ends its wait for the lock. But it must not cut off its charge, because its retry would
+		// begin a second one.
+		ctx, cancel := lock.Context(context.WithoutCancel(ctx))
+		defer cancel()
 		if paid, err := orders.IsPaid(ctx, order); paid || err != nil {
 			return err // a lock does not remember finished work
 		}

@@ -161,3 +161,18 @@ func TestTheHandlerChargesNothingWithoutTheLock(t *testing.T) {
 		require.Zero(t, p.charges)
 	})
 }
+
+func TestAClientThatHangsUpDuringAPauseIsNotCharged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 3)
+		nodes.RestartEmpty()
+		locker, p := nodes.Locker(), purchase{takes: time.Second}
+		request, hangUp := context.WithCancel(t.Context()) // a request's context has no deadline
+		time.AfterFunc(2*time.Second, hangUp)
+		require.Error(t, pay(request, locker, &p, "anna", "4711"))
+		require.Zero(t, p.charges)
+
+		require.NoError(t, pay(t.Context(), locker, &p, "anna", "4711"), "a patient client waits for the end of the pause")
+		require.Equal(t, 1, p.charges)
+	})
+}

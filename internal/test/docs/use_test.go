@@ -54,8 +54,9 @@ func importByHand(ctx context.Context, locker *redlock.Locker, rows []time.Durat
 func payOnce(ctx context.Context, locker *redlock.Locker, id string,
 	isPaid func(context.Context, string) (bool, error), charge step[string],
 ) (err error) {
-	ctx = context.WithoutCancel(ctx) // a client that hangs up must not cut off its charge
-	err = locker.Do(ctx, "lock:order:"+id, 20*time.Second, func(ctx context.Context, _ *redlock.Lock) error {
+	err = locker.Do(ctx, "lock:order:"+id, 20*time.Second, func(ctx context.Context, lock *redlock.Lock) error {
+		ctx, cancel := lock.Context(context.WithoutCancel(ctx)) // a client that hangs up must not cut off its charge
+		defer cancel()
 		if paid, err := isPaid(ctx, id); paid || err != nil {
 			return err
 		}
@@ -130,5 +131,20 @@ func TestTheListingForDuplicatesChargesOnceForAClientThatHangsUpAndRetries(t *te
 		require.NoError(t, payOnce(request, locker, "7", isPaid, charge))
 		require.NoError(t, payOnce(t.Context(), locker, "7", isPaid, charge))
 		require.Equal(t, 1, charges)
+	})
+}
+
+func TestTheListingForDuplicatesDoesNotChargeAClientThatHangsUpDuringAPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 3)
+		nodes.RestartEmpty()
+		unpaid := func(context.Context, string) (bool, error) { return false, nil }
+		charge := func(context.Context, string) error {
+			t.Error("the charge began after its client had left")
+			return nil
+		}
+		request, hangUp := context.WithCancel(t.Context())
+		time.AfterFunc(2*time.Second, hangUp)
+		require.Error(t, payOnce(request, nodes.Locker(), "7", unpaid, charge))
 	})
 }
