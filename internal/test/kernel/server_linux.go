@@ -45,7 +45,7 @@ func (s *Server) start() {
 	binary, err := redistest.Binary()
 	require.NoError(t, err)
 	isFirstRun := s.process == nil
-	s.process = exec.Command(binary, s.args...)
+	s.process = exec.Command(binary, redistest.AllowPlainBus(binary, s.args)...)
 	if isFirstRun {
 		s.process.Args[0] = redistest.OldName(binary)
 	}

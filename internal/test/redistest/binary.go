@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 
@@ -87,4 +88,23 @@ func unsupportedVersion(path string) string {
 	}
 	verdicts.Store(path, version)
 	return version
+}
+
+// AllowPlainBus returns a server's arguments, with what this program needs to join a Cluster without TLS. Redis 8.12 does
+// not start without that setting, and servers that do not know the setting do not start with it.
+func AllowPlainBus(binary string, args []string) []string {
+	const setting = "--cluster-bus-port-protected-mode"
+	if !slices.Contains(args, "--cluster-enabled") || !knowsSwitch(binary, setting) {
+		return args
+	}
+	return slices.Concat(args, []string{setting, "no"})
+}
+
+// knowsSwitch reports whether a server program has this setting of yes or no. It gives the setting another value, and reads
+// the complaint. Without a port, the program ends even if it has no complaint.
+func knowsSwitch(binary, setting string) bool {
+	ask := exec.Command(binary, "--port", "0", setting, "maybe")
+	ask.Env = cleanenv.Environ()
+	output, _ := ask.CombinedOutput() // it always fails
+	return strings.Contains(string(output), "must be 'yes' or 'no'")
 }

@@ -32,3 +32,23 @@ func TestEachProductIsFoundAndRedisComesFirst(t *testing.T) {
 		install(onPath, name)
 	}
 }
+
+func TestAServerTellsWhichSwitchesItKnows(t *testing.T) {
+	binary := ForTest(t, 1)[0].binary
+	if os.Getenv(keeperAddress) != "" {
+		t.Skip("only the keeper can start the program")
+	}
+	require.True(t, knowsSwitch(binary, "--protected-mode"))
+	require.False(t, knowsSwitch(binary, "--no-such-mode"))
+}
+
+func TestAServerThatProtectsItsBusIsAllowedAPlainOne(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("needs a shell")
+	}
+	binary := filepath.Join(t.TempDir(), "redis-server")
+	require.NoError(t, os.WriteFile(binary, []byte("#!/bin/sh\necho \"argument must be 'yes' or 'no'\"; exit 1\n"), 0o700))
+	require.Equal(t, []string{"--cluster-enabled", "yes", "--cluster-bus-port-protected-mode", "no"},
+		AllowPlainBus(binary, []string{"--cluster-enabled", "yes"}))
+	require.Equal(t, []string{"--sentinel"}, AllowPlainBus(binary, []string{"--sentinel"}))
+}

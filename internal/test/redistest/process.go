@@ -38,7 +38,7 @@ const (
 // started it ends, and Go ends threads at any time.
 func startProcess(binary, name string, args, environment []string) (*process, error) {
 	p := &process{output: new(tail), exited: make(chan struct{})}
-	cmd := exec.Command(binary, args...)
+	cmd := exec.Command(binary, AllowPlainBus(binary, args)...)
 	cmd.Args[0] = name
 	cmd.Stdout = p.output
 	cmd.Stderr = p.output
