@@ -5,6 +5,14 @@
 #
 # After each start, new locks wait until the nodes have run for a TTL. Only in tests, avoid that with
 # redlock.WithRestartGuard(redlock.GuardOff), or with --restart-guard off for the command.
+# To test a built program with the guard on, declare each node intact instead, here for the key prefix "shop:":
+#
+#   for node in node1 node2 node3; do
+#     docker compose exec $node sh -c 'redis-cli INFO replication | redis-cli -e -x SET shop:redlock-greeting-intact'
+#   done
+#
+# That covers database 0; add -n 3 before -x for database 3. Repeat it after each start and after FLUSHALL. Never put
+# it into a health check, because it would also declare a node that has just lost its locks in a crash.
 #
 # They fail together with this machine. In production run one of them on each of three hosts.
 x-node: &node
