@@ -111,7 +111,7 @@ func examine(ctx context.Context, n Node, s *Settings) facts {
 	if set, ok := n.(sentinelSet); ok {
 		trying.Go(func() { trials = set.TrySentinels(ctx) })
 	}
-	for _, step := range []func() error{c.meet, c.describe, c.readClocks, c.tryKey, c.tryRecord, c.connect} {
+	for _, step := range []func() error{c.meet, c.describe, c.readClocks, c.tryKey, c.tryRecord, c.tryReplay, c.connect} {
 		if c.Err = step(); c.Err != nil {
 			break
 		}

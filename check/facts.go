@@ -34,6 +34,9 @@ type facts struct {
 	loading          bool // its data, according to INFO
 	wasPromoted      bool
 	pausesFsync      bool  // while it saves in the background
+	replayDenied     bool  // ACL DRYRUN has shown that the user default may not write the probe key
+	replayFailed     bool  // INFO shows that it has refused writes of its own append-only file
+	replaysAsDefault bool  // it has such a file, and a version that loads it with the rights of that user
 	servers          int   // how many run_ids were seen behind the address
 	usedMemory       int64 // the bytes that count towards maxmemory; negative if unknown
 	newConnection    error // why no new connection can be made, although the Locker's own works
@@ -95,6 +98,8 @@ func factsOf(text string, config map[string]string) facts {
 	f.Connections = count(info("connected_clients"))
 	f.MaxConnections = count(cmp.Or(info("maxclients"), config["maxclients"]))
 	f.Replicas = count(info("connected_slaves"))
+	f.replaysAsDefault = info("aof_enabled") == "1" && replaysAsDefault(f.redisVersion, info("valkey_version"))
+	f.replayFailed = number(info("unexpected_error_replies")) > 0 && info("errorstat_NOPERM") != ""
 	return f
 }
 

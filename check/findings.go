@@ -62,6 +62,7 @@ var rules = []struct {
 	{code: "no-run-id", each: (*survey).noRunID},
 	{code: "no-uptime", each: (*survey).noUptime},
 	{code: "forgets-on-restart", each: (*survey).forgetsOnRestart},
+	{code: "default-user-rights", each: (*survey).defaultUserRights},
 	{code: "vote-withheld", each: (*survey).voteWithheld},
 	{code: "restarted-recently", each: (*survey).restartedRecently},
 

@@ -77,6 +77,14 @@ func memory(info string, most int64, policy string) func(*survey) {
 	return onNode(0, func(f *facts) { f.usedMemory, f.MaxMemory, f.Eviction = factsOf(info, nil).usedMemory, most, policy })
 }
 
+// dropped is a part of the INFO of a server that has refused writes of its append-only file.
+const dropped = "aof_enabled:1\nunexpected_error_replies:2\nerrorstat_NOPERM:count=2\n"
+
+func replayed(info string) func(*survey) {
+	told := factsOf(info, nil)
+	return onNode(0, func(f *facts) { f.replaysAsDefault, f.replayFailed = told.replaysAsDefault, told.replayFailed })
+}
+
 func roundTrips(millis ...float64) func(*survey) {
 	return func(s *survey) {
 		s.NodeTimeout = time.Second
@@ -317,6 +325,17 @@ var findingCases = map[string][]findingCase{
 		{name: "unseen by the guard", spoil: onNode(0, func(f *facts) { f.Persistence, f.RunID = "appendfsync no", unknown }), want: []string{"critical forgets-on-restart 0", "critical no-run-id 0"}},
 		{name: "always written, without the guard", spoil: func(s *survey) { s.GuardOff = true }},
 		{name: "unknown", spoil: func(s *survey) { s.GuardOff, s.nodes[0].Persistence = true, unknown }},
+	},
+	"default-user-rights": {
+		{name: "denied", spoil: onNode(0, func(f *facts) { f.replayDenied = true }), want: []string{"warning default-user-rights 0"}},
+		{name: "without the guard", spoil: func(s *survey) { s.GuardOff, s.nodes[0].replayDenied = true, true }, want: []string{"critical default-user-rights 0"}},
+		{name: "dropped", spoil: replayed(dropped + "redis_version:7.0.0"), want: []string{"warning default-user-rights 0"}},
+		{name: "dropped by Valkey", spoil: replayed(dropped + "redis_version:7.2.4\nvalkey_version:9.1.0"), want: []string{"warning default-user-rights 0"}},
+		{name: "an older Redis", spoil: replayed(dropped + "redis_version:6.2.6")},
+		{name: "a newer Redis", spoil: replayed(dropped + "redis_version:8.6.0")},
+		{name: "no file", spoil: replayed("aof_enabled:0\nunexpected_error_replies:2\nerrorstat_NOPERM:count=2\nredis_version:7.0.0")},
+		{name: "only a client was refused", spoil: replayed("aof_enabled:1\nunexpected_error_replies:0\nerrorstat_NOPERM:count=2\nredis_version:7.0.0")},
+		{name: "another error", spoil: replayed("aof_enabled:1\nunexpected_error_replies:2\nredis_version:7.0.0")},
 	},
 	"vote-withheld": {
 		{name: "silent", spoil: onNode(0, func(f *facts) { f.seen.Silent, f.RunID = true, unknown }), want: []string{"critical vote-withheld 0"}},

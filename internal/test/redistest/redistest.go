@@ -38,7 +38,7 @@ func Start(n int, args ...string) ([]*Server, error) {
 type kind struct {
 	skewable, fresh bool
 	bare            bool   // they get only an address and a directory
-	sentinel        string // if they are sentinels, the text of their configuration file
+	config          string // the text of their configuration file, which sentinels need
 }
 
 func start(n int, k kind, args []string) ([]*Server, error) {
@@ -90,10 +90,10 @@ func ForTest(tb testing.TB, n int, args ...string) []*Server {
 }
 
 // BareForTest is ForTest for servers as a newcomer starts them: they are new, and have their default settings but for the
-// address, the directory and args. sentinelConfig is the text of a Sentinel's configuration file, or "".
-func BareForTest(tb testing.TB, n int, sentinelConfig string, args ...string) []*Server {
+// address, the directory and args. config is the text of their configuration file, or "".
+func BareForTest(tb testing.TB, n int, config string, args ...string) []*Server {
 	tb.Helper()
-	servers, err := start(n, kind{fresh: true, bare: true, sentinel: sentinelConfig}, args)
+	servers, err := start(n, kind{fresh: true, bare: true, config: config}, args)
 	return forTest(tb, servers, err)
 }
 

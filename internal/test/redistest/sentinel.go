@@ -54,7 +54,7 @@ func startSentinelSet(tb testing.TB, site *Site) *SentinelSet {
 	config := fmt.Sprintf("sentinel monitor %s %s %s 1\n", setName, s.primary.host, s.primary.port) +
 		fmt.Sprintf("sentinel down-after-milliseconds %s %d\n", setName, patientDownAfter.Milliseconds()) +
 		fmt.Sprintf("sentinel failover-timeout %s 10000\n", setName)
-	s.sentinels = site.start(tb, sentinelCount, kind{fresh: true, sentinel: config}, []string{"--sentinel"})
+	s.sentinels = site.start(tb, sentinelCount, kind{fresh: true, config: config}, []string{"--sentinel"})
 	s.firstConfig = config
 	s.awaitState(s.sentinels, "num-slaves", "1")
 	s.awaitState(s.sentinels, "num-other-sentinels", fmt.Sprint(sentinelCount-1))

@@ -145,9 +145,9 @@ func startServer(binary string, k kind, args []string) (*Server, error) {
 		if k.skewable {
 			server.clock, err = newClock()
 		}
-		if err == nil && k.sentinel != "" {
+		if err == nil && k.config != "" {
 			server.config = filepath.Join(dir, "server.conf")
-			err = os.WriteFile(server.config, []byte(k.sentinel), 0o600)
+			err = os.WriteFile(server.config, []byte(k.config), 0o600)
 		}
 		if err == nil {
 			err = server.start()

@@ -128,9 +128,9 @@ func (s *Site) startOn(host string, k kind, args []string) *member {
 		"--tls-cert-file", own.Cert, "--tls-key-file", own.Key, "--tls-ca-cert-file", s.Authority,
 	})
 	switch {
-	case k.sentinel != "":
+	case k.config != "": // a Sentinel
 		args = append(args, "--aclfile", s.file(SentinelUser+".acl"))
-		k.sentinel = "sentinel resolve-hostnames yes\nsentinel announce-hostnames yes\n" + k.sentinel +
+		k.config = "sentinel resolve-hostnames yes\nsentinel announce-hostnames yes\n" + k.config +
 			fmt.Sprintf("sentinel announce-ip %s\nsentinel auth-pass %s %s\nsentinel sentinel-pass %[3]s\n",
 				host, setName, adminPassword)
 	default:
