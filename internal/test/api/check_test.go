@@ -229,7 +229,7 @@ func TestCheckWritesItsKeysWithAnExpiryAndDeletesThem(t *testing.T) {
 				name, _, _ := strings.Cut(command, " ")
 				sent[name] = append(sent[name], command)
 			}
-			require.Equal(t, []string{"CONFIG", "DEL", "EVALSHA", "GET", "HELLO", "INFO", "MGET", "PEXPIRE", "PTTL", "PUBLISH", "SCRIPT", "SET", "SUBSCRIBE", "TIME", "ZADD", "ZPOPMIN", "ZRANGE", "ZREM", "ZREMRANGEBYSCORE", "ZSCORE"}, slices.Sorted(maps.Keys(sent)))
+			require.Equal(t, []string{"CONFIG", "DEL", "EVAL", "EVALSHA", "GET", "HELLO", "INFO", "MGET", "PEXPIRE", "PTTL", "PUBLISH", "SCRIPT", "SET", "SUBSCRIBE", "TIME", "ZADD", "ZPOPMIN", "ZRANGE", "ZREM", "ZREMRANGEBYSCORE", "ZSCORE"}, slices.Sorted(maps.Keys(sent)))
 			require.Equal(t, 5+3, len(sent["TIME"]), "for the clock, and in the reader's scripts")
 			require.Len(t, sent["SET"], 4)
 			for _, set := range sent["SET"][2:] {
@@ -237,6 +237,8 @@ func TestCheckWritesItsKeysWithAnExpiryAndDeletesThem(t *testing.T) {
 			}
 			require.Regexp(t, `^SET \{app:redlock-check:[\w-]{22}\}:redlock-permit-0:redlock-waiters  xx px 250$`, sent["SET"][1], "which stores nothing")
 			require.Equal(t, []string{"CONFIG get max*", "CONFIG get append*", "CONFIG get no-appendfsync-on-rewrite"}, sent["CONFIG"])
+			require.Len(t, sent["EVAL"], 1)
+			require.Contains(t, sent["EVAL"][0], "return redis.acl_check_cmd(", "which only asks about a right")
 			require.Regexp(t, `^SET app:redlock-check:[\w-]{22} me/[\w-]{22} nx px 4567$`, sent["SET"][0])
 			require.Regexp(t, `^PUBLISH redlock/[\w-]{22} $`, sent["PUBLISH"][0])
 			keys[sent["SET"][0]] = true
