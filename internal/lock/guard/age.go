@@ -64,6 +64,8 @@ type Identity struct {
 	runID    string
 	code     string // see intact.go
 	declared bool
+	former   string        // the codes of the latest runs before this one
+	drawn    clock.Instant // when the server got its code, by a start or a promotion, at the latest
 	loading  bool
 	early    time.Duration // see Info
 	earliest clock.Instant // the earliest instant at which it can have started
@@ -85,7 +87,7 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 		s.Promoted = clock.Earlier(s.Promoted, now)
 	}
 	if s.RunID != "" && s.RunID != n.runID {
-		n = Identity{Runs: n.Runs + 1, twin: n.twin, runID: s.RunID, loading: s.Loading, early: s.Early, met: now}
+		n = Identity{Runs: n.Runs + 1, twin: n.twin, former: n.allCodes(), runID: s.RunID, loading: s.Loading, early: s.Early, met: now}
 		n.earliest, n.Started = sent.Add(-s.AtMost), now.Add(-s.AtLeast)
 		n.Booted = n.Started
 		if n.Replaced = n.Runs > 1 && !heard.Over(n.Started); n.Replaced {
@@ -110,6 +112,9 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 		n.code, n.declared = strings.Clone(s.Code), false
 		n.promoted = clock.Later(n.promoted, s.Promoted) // a primary keeps its run if it is demoted and promoted again
 	}
+	if s.Code != "" {
+		n.drawn = clock.Later(n.Booted, s.Promoted)
+	}
 	if n.loading {
 		n.loading, n.ready = s.Loading, now.Add(s.rejoinTime())
 	}
@@ -127,7 +132,7 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 // of that second too. Otherwise instances that wait with the same tick would get the key one after the other, and each run it.
 func (s *Settings) votesIn(n *Identity, r Request, now clock.Instant) time.Duration {
 	left := s.window(s.longest(r)) + n.early - now.Ago(n.Started)
-	if s.isBrief(n) && !n.loading {
+	if s.isBrief(n, r) && !n.loading {
 		return min(left, Grace-now.Ago(n.ready))
 	}
 	return left
@@ -140,7 +145,7 @@ func (s *Settings) settlesIn(n *Identity, r Request, now clock.Instant) time.Dur
 		return math.MinInt64
 	}
 	window := s.window(s.longest(r))
-	if s.isBrief(n) {
+	if s.isBrief(n, r) {
 		window = min(window, Grace)
 	}
 	return window - now.Ago(n.promoted)

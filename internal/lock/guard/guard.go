@@ -136,7 +136,7 @@ func (g *Guard) VotesIn(node int, r Request, now clock.Instant) time.Duration {
 func (g *Guard) Opens(r Request, now clock.Instant) (opens clock.Instant) {
 	for i := range g.names {
 		opens = clock.Later(opens, g.proofDue(i, r))
-		if n := g.Identity(i); g.isBrief(n) && !g.Strict && n.Runs > 0 && !n.loading {
+		if n := g.Identity(i); g.isBrief(n, r) && !g.Strict && n.Runs > 0 && !n.loading {
 			opens = clock.Later(opens, now.Add(g.pause(i, n, r, now)))
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 // No client can tell a new server from one that has lost its keys, but an operator often can. The operator then declares the node
 // intact, by storing its code there (wire.IntactKey). Each start and each promotion draws another code, so it does not matter
-// when a declaration is read, nor where a snapshot or a replica has carried it.
+// where a snapshot or a replica has carried a declaration.
 //
 // A declared node is judged as with [Settings.Brief]. It does not vote at once, because holders count on the [Grace] to restore
 // their keys, and so keep their locks even if the declaration is false.
@@ -46,8 +46,24 @@ func (g *Guard) MayBeDeclared(node int, r Request, now clock.Instant) bool {
 // would have given it a vote by now.
 func (g *Guard) MayHideRival(node int, now clock.Instant) bool {
 	n := g.Identity(node)
-	return g.StartedSince(node, g.opened) && n.code != "" && !g.isBrief(n) && n.RestoreBy.Over(now)
+	return g.StartedSince(node, g.opened) && n.code != "" && !g.Brief && !n.declared && n.RestoreBy.Over(now)
 }
 
-// isBrief reports whether the window of a node is the Grace at most.
-func (s *Settings) isBrief(n *Identity) bool { return s.Brief || n.declared }
+// isBrief reports whether the window of a node for r is the Grace at most.
+func (s *Settings) isBrief(n *Identity, r Request) bool {
+	return s.Brief || n.declared && !s.predatesChange(n, r)
+}
+
+// predatesChange reports whether a server may have been declared before it took the place of another. Suppose that server A was
+// truly declared when it was new, then the address led to B, and now it leads back to A. A still has its code and its declaration,
+// but lacks the locks of B. A Locker knows that if it has met the code before, or if the code's own pause was over at the change.
+func (s *Settings) predatesChange(n *Identity, r Request) bool {
+	return strings.Contains(n.former, n.code) || n.Replaced && n.Started.Since(n.drawn) > s.window(s.longest(r))
+}
+
+// allCodes returns the node's present code and those of its latest runs.
+func (n *Identity) allCodes() string {
+	const longest = 200
+	codes := n.code + " " + n.former
+	return codes[:min(len(codes), longest)]
+}

@@ -141,6 +141,9 @@ func (s *Set) identify(n *Node, reply string, err error, sent, promoted clock.In
 			info.Promoted = s.Now().Add(-tenure)
 		}
 	}
+	if known { // the Sentinels may have failed over and back while this Locker did not hear them
+		info.Promoted = clock.Later(info.Promoted, promoted)
+	}
 	started := s.Guard.Met(n.Index, info, sent, s.Now())
 	if !known && info.RunID == "" {
 		s.noteHidden(n, err)

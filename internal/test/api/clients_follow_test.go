@@ -123,14 +123,14 @@ func TestAClientThatIsNotUsedIsNotAskedAndARestartKeepsTheOwnConnection(t *testi
 	})
 }
 
-func TestAfterAChangeOfServerTheGuardWaitsAndNamesTheRemedy(t *testing.T) {
+func TestAfterAChangeToAnOldServerTheGuardWaitsAndOffersNoDeclaration(t *testing.T) {
 	world.Run(t, 2, func(t *testing.T, w *world.World) {
 		auto, brief := openWanderer(w, false), openWanderer(w, false, redlock.WithRestartGuard(redlock.GuardBrief))
 		time.Sleep(time.Second)
 		auto.moveTo(t, w.Nodes[1])
 		_, err := auto.TryAcquire(t.Context(), "stock", time.Hour)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		require.ErrorContains(t, err, "end it with redis-cli SET")
+		require.NotContains(t, err.Error(), intactKey)
 
 		brief.moveTo(t, w.Nodes[1])
 		begin := time.Now()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -329,4 +330,65 @@ func TestTheLogLineOfALongPauseHasALineThatSurvivesTheLog(t *testing.T) {
 		require.NoError(t, l.Close())
 		require.Contains(t, log.String(), "redis-cli SET "+intactKey+" '"+w.Nodes[0].Code()+","+w.Nodes[1].Code()+"' on each")
 	})
+}
+
+// openMovable returns a Locker whose only address leads to the first node, and a function that makes it lead to another.
+func openMovable(w *world.World) (l *redlock.Locker, moveTo func(i int)) {
+	var present atomic.Int32
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return w.Nodes[present.Load()].Dial(ctx, network, addr)
+	}
+	l = w.OpenAt([]world.Endpoint{{Addr: w.Nodes[0].Addr, Dial: dial}}, unlogged)
+	return l, func(i int) {
+		time.Sleep(20 * time.Second) // so that the Locker has heard the former server since the other has started
+		w.Nodes[present.Swap(int32(i))].Cut()
+		time.Sleep(15 * time.Second)
+	}
+}
+
+func TestADeclarationCountsAfterAChangeOfServerOnlyIfItCanConcernThatChange(t *testing.T) {
+	for name, c := range map[string]struct {
+		prepare func(w *world.World, moveTo func(int))
+		counts  bool
+	}{
+		"an old server": {prepare: func(*world.World, func(int)) {}},
+		"a fresh server": {counts: true, prepare: func(w *world.World, _ func(int)) {
+			w.Nodes[1].RestartEmpty()
+		}},
+		"a fresh server that returns": {prepare: func(w *world.World, moveTo func(int)) {
+			w.Nodes[1].RestartEmpty()
+			moveTo(1)
+			moveTo(0)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 2, func(t *testing.T, w *world.World) {
+				l, moveTo := openMovable(w)
+				c.prepare(w, moveTo)
+				declare(w.Nodes[1])
+				moveTo(1)
+				if c.counts {
+					w.Hold(l, "orders", time.Hour)
+				} else {
+					require.NotContains(t, requirePause(t, l).Error(), intactKey, "a declaration would not help")
+				}
+			})
+		})
+	}
+}
+
+// A holder has no time to read the record at once, so it takes each promotion for new at first.
+func TestAnOldServersDeclarationCountsAfterAChangeOnlyIfItsPromotionIsNew(t *testing.T) {
+	for record, want := range map[string]error{"": nil, "abcdef12 1": redlock.ErrNoQuorum} {
+		world.Run(t, 2, func(t *testing.T, w *world.World) {
+			s := newOldServer(w.Nodes[1]).promote("abcdef12")
+			s.Store(failoverKey, record, 0)
+			s.Store(intactKey, "abcdef12", 0)
+			l, moveTo := openMovable(w)
+			w.Hold(l, "held", time.Hour)
+			moveTo(1)
+			_, err := l.TryAcquire(t.Context(), "orders", 10*time.Minute)
+			require.ErrorIs(t, err, want)
+		})
+	}
 }

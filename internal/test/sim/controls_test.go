@@ -84,7 +84,7 @@ var basicControls = []control{
 	}}},
 	{name: "young nodes vote after 2 s", rule: OneHolder, mutations: []mutation{{
 		"internal/lock/guard/age.go",
-		"if s.isBrief(n) && !n.loading {",
+		"if s.isBrief(n, r) && !n.loading {",
 		"if !n.loading {",
 	}}},
 	{name: "guard behind a client that hides its connections", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{

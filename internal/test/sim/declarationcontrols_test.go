@@ -14,8 +14,8 @@ var declarationControls = []control{
 	}}},
 	{name: "a declared node votes at once", rule: OneHolder, episode: "false declaration", mutations: []mutation{{
 		"internal/lock/guard/age.go",
-		"if s.isBrief(n) && !n.loading {",
-		"if n.declared {\nreturn 0\n}\nif s.isBrief(n) && !n.loading {",
+		"if s.isBrief(n, r) && !n.loading {",
+		"if n.declared {\nreturn 0\n}\nif s.isBrief(n, r) && !n.loading {",
 	}}},
 	{name: "a holder trusts a late restore", rule: LossIsTold, episode: "declared absence", mutations: []mutation{{
 		"internal/lock/lease/gap.go",

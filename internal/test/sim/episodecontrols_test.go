@@ -106,8 +106,8 @@ var episodeControls = []control{
 	}}},
 	{name: "a new Locker trusts young nodes after 2 s", rule: OneHolder, episode: "absent holder", mutations: []mutation{{
 		"internal/lock/guard/age.go",
-		"if s.isBrief(n) && !n.loading {",
-		"if (s.isBrief(n) || !s.Strict && n.Runs == 1) && !n.loading {",
+		"if s.isBrief(n, r) && !n.loading {",
+		"if (s.isBrief(n, r) || !s.Strict && n.Runs == 1) && !n.loading {",
 	}}},
 	{name: "a new Locker does not wait", rule: FreeIsGranted, episode: "first start", mutations: []mutation{{
 		"internal/lock/contend/pause.go",
