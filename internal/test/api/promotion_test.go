@@ -265,3 +265,32 @@ func TestAServerThatNeverAnswersTheQuestionsForItsRecordGoesDown(t *testing.T) {
 		require.False(t, l.Stats().Nodes[0].Up)
 	})
 }
+
+func TestAHolderThatMeetsAPromotionLateKeepsItsRecord(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		node := w.Nodes[0]
+		w.Hold(w.Open(), "held", time.Hour)
+		node.RestartEmpty()
+		s := newOldServer(node).promote("abcdef12")
+		s.Store(failoverKey, "abcdef12 900", 0)
+		time.Sleep(5 * time.Second)
+		require.Equal(t, "abcdef12 900", s.Value(failoverKey))
+		requireFirstLockAfter(w, 0)
+	})
+}
+
+func TestAPromotionFromASnapshotIsRecordedOnceEvenIfAHolderReconnects(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		s := newOldServer(w.Nodes[0])
+		s.replication.Store(new("role:master\r\n"))
+		s.isLoading.Store(true)
+		l := w.Open()
+		s.promote("abcdef12").isLoading.Store(false)
+		time.Sleep(time.Minute)
+		w.Hold(l, "held", time.Minute)
+		s.Cut()
+		time.Sleep(2 * time.Second)
+		require.Len(t, s.Commands("SET "+failoverKey), 1)
+		requireFirstLockAfter(w, 0)
+	})
+}

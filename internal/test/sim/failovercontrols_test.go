@@ -13,12 +13,12 @@ var failoverControls = []control{
 	}}},
 	{name: "the record of a former failover counts", rule: OneHolder, episode: "lossy failover", mutations: []mutation{{
 		"internal/transport/internal/handshake/promotion.go",
-		`text, isOfThis := strings.CutPrefix(found[0].Text, id+" ")`,
-		`_, text, isOfThis := strings.Cut(found[0].Text, " ")`,
+		`text, isOfThis := strings.CutPrefix(reply.Text, id+" ")`,
+		`_, text, isOfThis := strings.Cut(reply.Text, " ")`,
 	}}},
 	{name: "each Locker dates a failover anew", rule: FreeIsGranted, episode: "lossy failover", mutations: []mutation{{
 		"internal/transport/internal/handshake/promotion.go",
-		"; isOfThis {",
-		"; isOfThis && false {",
+		"if !isOfThis ||",
+		"if true || !isOfThis ||",
 	}}},
 }

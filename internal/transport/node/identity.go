@@ -168,8 +168,10 @@ var (
 // connection, because only a greeting finds out all that the guard must know, such as whether the server is loading.
 func (c *conn) meetAgain(id wire.Identity, asked clock.Instant) {
 	n, runID, promotion := c.node, id.Run(), wire.PromotionOf(id.Replication.Text)
-	if first := &c.greeting; isLoading(&first.Identity) && !first.Identity.IsReplica() && first.Promotion.ID == "" && !c.known.Load() {
+	if first := &c.greeting; isLoading(&first.Identity) && !first.Identity.IsReplica() && first.Promotion.ID == "" && promotion != "" && !c.known.Load() {
 		c.greeting.Promotion.ID = promotion // it comes with a snapshot, so the start dates it, and a new dial would delay restores
+		greeter := n.greeter()
+		n.promotions.Postpone(greeter.Promoted(&id, n.Clock()))
 	}
 	switch {
 	case c.left != nil:
@@ -179,10 +181,19 @@ func (c *conn) meetAgain(id wire.Identity, asked clock.Instant) {
 		c.leave(errPromoted)
 	default:
 		c.meet(id, asked, false)
-		if record := n.promotions.TakeRecord(); record != nil {
-			_ = n.Ask(record, n.Clock(), func(wire.Value, error) {}) // if it fails, the next Locker stores a later one
+		if c.greeting.Promotion.ID != "" {
+			c.greeting.Promotion = n.promotions.CatchUp(c.greeting.Promotion, n.askOrDrop)
 		}
 	}
+}
+
+// askOrDrop calls heed only if the server answers.
+func (n *Node) askOrDrop(args []any, heed func(wire.Value)) {
+	_ = n.Ask(args, n.Clock(), func(reply wire.Value, err error) {
+		if err == nil {
+			heed(reply)
+		}
+	})
 }
 
 // awaitReleases gives the open calls a last moment if the connection has ended only because it has shown a new run. A release

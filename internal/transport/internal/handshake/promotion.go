@@ -32,22 +32,39 @@ type Promotions struct {
 	// TakesLonger is set when a greeting begins the round trips of [Promoted.Date]. The node clears it.
 	TakesLonger atomic.Bool
 
-	latest atomic.Pointer[Promotion]
-	unsent atomic.Pointer[[]any]
+	latest  atomic.Pointer[Promotion]
+	undated atomic.Pointer[Promoted] // its record is still to be read, or else stored
 }
 
-// TakeRecord returns the command for a record that a greeting has had no time to store, or nil. It returns each only once.
-func (p *Promotions) TakeRecord() []any {
-	if set := p.unsent.Swap(nil); set != nil {
-		return *set
+// Postpone takes a promotion for just over, and leaves its record to [Promotions.CatchUp].
+func (p *Promotions) Postpone(s Promoted) {
+	p.latest.Store(&Promotion{ID: wire.PromotionOf(s.Info), Over: s.Heard})
+	p.undated.Store(&s)
+}
+
+// CatchUp returns the best date so far of a promotion. If that one was postponed, CatchUp begins to read its record through ask,
+// and stores one if there is none. If either fails, the next Locker stores a later record.
+func (p *Promotions) CatchUp(met Promotion, ask func(args []any, heed func(wire.Value))) Promotion {
+	latest := p.latest.Load()
+	if latest == nil || latest.ID != met.ID { // a trial connection has greeted another server
+		return met
 	}
-	return nil
+	if s := p.undated.Swap(nil); s != nil && wire.PromotionOf(s.Info) == met.ID {
+		ask([]any{"get", s.Key}, func(reply wire.Value) {
+			if recorded, ok := s.readRecord(reply); ok {
+				p.latest.CompareAndSwap(latest, &recorded)
+			} else if reply.Err() == nil {
+				ask(s.record(uptimeIn(s.Info)), func(wire.Value) {})
+			}
+		})
+	}
+	return *latest
 }
 
 // datePromotion sets result.Promotion, if the greeting has found a promoted server. heard is when that has answered.
 func (g *Greeter) datePromotion(send SendFunc, result *Greeting, heard clock.Instant) (err error) {
-	info := result.Identity.Server.Text + "\r\n" + result.Identity.Replication.Text
-	id, known := wire.PromotionOf(info), g.Promotions
+	server, known := g.Promoted(&result.Identity, heard), g.Promotions
+	id := wire.PromotionOf(server.Info)
 	if id == "" || g.Trusted {
 		return nil
 	}
@@ -55,18 +72,22 @@ func (g *Greeter) datePromotion(send SendFunc, result *Greeting, heard clock.Ins
 		result.Promotion = *latest
 		return nil
 	}
-	server := Promoted{Info: info, Heard: heard, Key: g.Prefix + wire.FailoverKey, Send: send, MayList: true}
 	if known.IsUrgent() { // a holder has 2 s to restore its keys, and three more round trips would cost it distant ones
 		result.Promotion = Promotion{ID: id, Over: heard}
-		known.unsent.Store(new(server.record(uptimeIn(info))))
-	} else {
-		known.TakesLonger.Store(true)
-		if result.Promotion, err = server.Date(); err != nil {
-			return err
-		}
+		known.Postpone(server)
+		return nil
 	}
-	known.latest.Store(new(result.Promotion))
-	return nil
+	known.TakesLonger.Store(true)
+	server.Send, server.MayList = send, true
+	if result.Promotion, err = server.Date(); err == nil {
+		known.latest.Store(new(result.Promotion))
+	}
+	return err
+}
+
+// Promoted returns the server that has told this identity at heard.
+func (g *Greeter) Promoted(id *wire.Identity, heard clock.Instant) Promoted {
+	return Promoted{Info: id.Server.Text + "\r\n" + id.Replication.Text, Heard: heard, Key: g.Prefix + wire.FailoverKey}
 }
 
 // Promoted is a server that has told that it was promoted.
@@ -80,15 +101,13 @@ type Promoted struct {
 
 // Date reads the server's record, or else stores one. It takes up to three round trips, and fails only if the server does not answer.
 func (s Promoted) Date() (Promotion, error) {
-	id, uptime := wire.PromotionOf(s.Info), uptimeIn(s.Info)
+	id := wire.PromotionOf(s.Info)
 	found, err := s.ask([]any{"get", s.Key})
 	if err != nil {
 		return Promotion{}, err
 	}
-	if text, isOfThis := strings.CutPrefix(found[0].Text, id+" "); isOfThis {
-		if recorded, err := strconv.ParseInt(text, 10, 64); err == nil && 0 <= recorded && recorded <= uptime {
-			return Promotion{id, s.after(recorded)}, nil
-		}
+	if recorded, ok := s.readRecord(found[0]); ok {
+		return recorded, nil
 	}
 	over, isListed, err := s.dateByReplicas()
 	refusal := found[0].Err()
@@ -102,6 +121,17 @@ func (s Promoted) Date() (Promotion, error) {
 		return Promotion{ID: id}, err
 	}
 	return Promotion{id, s.after(over)}, err
+}
+
+// readRecord returns the promotion as a record dates it. ok is false unless the reply is a record of this promotion.
+func (s Promoted) readRecord(reply wire.Value) (_ Promotion, ok bool) {
+	id := wire.PromotionOf(s.Info)
+	text, isOfThis := strings.CutPrefix(reply.Text, id+" ")
+	over, err := strconv.ParseInt(text, 10, 64)
+	if !isOfThis || err != nil || over < 0 || over > uptimeIn(s.Info) {
+		return Promotion{}, false
+	}
+	return Promotion{id, s.after(over)}, true
 }
 
 // replicaAge matches the age of a connection in CLIENT LIST whose replica has finished its SYNC. Until then, a connection can be
