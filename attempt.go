@@ -114,6 +114,9 @@ func (l *Locker) awaitVoters(ctx context.Context, r guard.Request, c nodeset.Con
 
 // take acquires the keys with plain rounds, or with those that an adviser plans for a reader, a permit or a waiter.
 func (l *Locker) take(ctx context.Context, q *request, via contend.Route) (*Lock, *lease.Failure) {
+	if q.holdFollowsPause {
+		l.coverPauseEnd(q)
+	}
 	if refusal := l.findLostHold(ctx, q); refusal != nil {
 		return nil, refusal
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/jobretry"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
@@ -16,14 +17,23 @@ import (
 // so that the call is refused instead of repeating it. It leaves out calls with Permits, which one run does not refuse.
 
 // findLostHold returns a refusal if a node has a hold that the other nodes may have lost in a restart, so that they would
-// outvote it. Once a quorum is older than the hold, the votes decide, because a single node may keep a hold for too long.
+// outvote it. If all nodes are older than the hold, or a quorum of old nodes lacks it, the votes decide, because a single node may
+// keep a hold for too long.
 func (l *Locker) findLostHold(ctx context.Context, q *request) *lease.Failure {
-	if q.minHold == 0 || l.nodes.Len() == 1 || l.nodes.HasQuorumSince(l.nodes.Now().Add(-q.minHold)) {
+	if q.minHold == 0 || l.nodes.Len() == 1 {
 		return nil
 	}
-	keys := l.readKeys(ctx, q)
-	if keys == nil || keys[0].OnQuorum(l.nodes.Quorum).Holds && l.nodes.QuorumIn(q.forGuard(), l.nodes.Now()) == 0 {
-		return nil // the votes will show the holder
+	since, r := l.nodes.Now().Add(-q.minHold), q.forGuard()
+	if l.nodes.HaveAllRunSince(since) {
+		return nil
+	}
+	votesDecide := func(keys []nodeset.Readings, _ int) bool {
+		showHolder := keys[0].OnQuorum(l.nodes.Quorum).Holds && l.nodes.QuorumIn(r, l.nodes.Now()) == 0
+		return showHolder || l.nodes.HaveAllRunSince(since) || l.oldNodesWithoutHold(keys[0], since) >= l.nodes.Quorum
+	}
+	keys := l.readKeys(ctx, q, votesDecide)
+	if keys == nil || votesDecide(keys, 0) {
+		return nil
 	}
 	for i, hold := range keys[0].ByNode {
 		lacksHold := func(key nodeset.Readings) bool { return key.ByNode[i].Token != hold.Token }
@@ -35,10 +45,20 @@ func (l *Locker) findLostHold(ctx context.Context, q *request) *lease.Failure {
 	return nil
 }
 
+// oldNodesWithoutHold counts the nodes that have answered without a hold, and have run since then.
+func (l *Locker) oldNodesWithoutHold(key nodeset.Readings, since clock.Instant) (count int) {
+	for i, r := range key.ByNode {
+		if r.Answered && !wire.IsReleased(r.Token) && l.nodes.HasRunSince(i, since) {
+			count++
+		}
+	}
+	return count
+}
+
 // findHolder returns a refusal if a quorum has one token in a key, whether or not these nodes may vote. A call that does not wait for
 // a holder asks before it waits for a pause. Otherwise it would outwait a job that has restored its key, and run the job again.
 func (l *Locker) findHolder(ctx context.Context, q *request) *lease.Failure {
-	for k, key := range l.readKeys(ctx, q) {
+	for k, key := range l.readKeys(ctx, q, nil) {
 		if holder := key.OnQuorum(l.nodes.Quorum); holder.Holds && (!q.shared || holder.Token != wire.Readers) {
 			return l.refusalBy(holder, q, k, key)
 		}
@@ -46,8 +66,9 @@ func (l *Locker) findHolder(ctx context.Context, q *request) *lease.Failure {
 	return nil
 }
 
-// readKeys returns nil for a call with Permits, and if ctx ends, which the call's next step notices.
-func (l *Locker) readKeys(ctx context.Context, q *request) []nodeset.Readings {
+// readKeys returns nil for a call with Permits, and if ctx or Close ends the call, which its next step notices. enough is that of
+// [nodeset.Set.Inspect].
+func (l *Locker) readKeys(ctx context.Context, q *request, enough func([]nodeset.Readings, int) bool) []nodeset.Readings {
 	if q.permits > 1 {
 		return nil
 	}
@@ -55,7 +76,7 @@ func (l *Locker) readKeys(ctx context.Context, q *request) []nodeset.Readings {
 	if deadline, ok := ctx.Deadline(); ok { // a single slow node must leave the others time to vote
 		timeout = min(timeout, time.Until(deadline)/2)
 	}
-	keys, _ := l.nodes.Inspect(ctx, l.leases.StoredKeys(q.keys), timeout, nil)
+	keys, _ := l.nodes.Inspect(ctx, l.leases.StoredKeys(q.keys), timeout, enough)
 	return keys
 }
 

@@ -139,6 +139,17 @@ func (l *Locker) allowForWait(q *request, begin clock.Instant, wasPause bool) {
 	}
 }
 
+// pauseSpread is by how much the ends of one pause can differ between machines, because each Sentinel has its own date for a failover.
+const pauseSpread = 2 * time.Second
+
+// coverPauseEnd lengthens a hold that nobody has chosen, if another machine with the same tick may still be waiting out a pause.
+func (l *Locker) coverPauseEnd(q *request) {
+	now := l.nodes.Now()
+	if end, ok := l.nodes.QuorumAt(q.forGuard(), now, true); ok && now.Since(end) < pauseSpread {
+		q.minHold = max(q.minHold, time.Second+pauseSpread)
+	}
+}
+
 // refuseLateStart fails a won round if the job may have run on another instance whose hold is over by now. Like a retry,
 // a first attempt gets a quarter of the hold. It may take longer only while it waits for the nodes, as it then does on
 // every instance, but not because this process is busy. After a wait under GuardBrief, the hold ends later too.

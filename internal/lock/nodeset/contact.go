@@ -185,13 +185,12 @@ func (s *Set) QuorumAt(r guard.Request, now clock.Instant, afterRestarts bool) (
 
 const longAgo = -24 * time.Hour
 
-// HasQuorumSince reports whether a quorum of the nodes has been contacted, and has shown no start after then.
-func (s *Set) HasQuorumSince(then clock.Instant) bool {
-	old := 0
-	for i, n := range s.nodes {
-		if n.Introduced() && !s.Guard.StartedSince(i, then) {
-			old++
-		}
-	}
-	return old >= s.Quorum
+// HasRunSince reports whether node i has been contacted, and has shown no start after then.
+func (s *Set) HasRunSince(i int, then clock.Instant) bool {
+	return s.nodes[i].Introduced() && !s.Guard.StartedSince(i, then)
+}
+
+// HaveAllRunSince is HasRunSince for all nodes.
+func (s *Set) HaveAllRunSince(then clock.Instant) bool {
+	return !slices.ContainsFunc(s.nodes, func(n *Node) bool { return !s.HasRunSince(n.Index, then) })
 }

@@ -54,13 +54,38 @@ func TestAHoldThatOnlyOneNodeRemembersRefusesTheWorkUntilItEnds(t *testing.T) {
 	}
 }
 
-func TestAHoldOnOneNodeDoesNotRefuseOnceAQuorumIsOlderThanTheHold(t *testing.T) {
+func TestAHoldOnOneNodeRefusesOnlyIfAYoungNodeMayHaveCompletedItsQuorum(t *testing.T) {
+	const young, old = time.Minute, time.Hour + 2*time.Second
+	for name, c := range map[string]struct {
+		ages [3]time.Duration // the first node has the hold
+		want error
+	}{
+		"all are old":           {ages: [3]time.Duration{old, old, old}},
+		"two old nodes lack it": {ages: [3]time.Duration{young, old, old}},
+		"a young node lacks it": {ages: [3]time.Duration{old, young, old}, want: redlock.ErrHeld},
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				w.Nodes[0].Store("report", formerHold(), time.Hour)
+				for i, age := range c.ages {
+					w.Nodes[i].StartedAgo(age)
+				}
+				require.ErrorIs(t, callsWithAHold["TryDo"](t.Context(), w.Open(), succeed), c.want)
+				hasLooked := w.Nodes[2].Commands(world.InspectScript.SHA+" 1 report") != nil
+				require.Equal(t, c.ages != [3]time.Duration{old, old, old}, hasLooked)
+			})
+		})
+	}
+}
+
+func TestAHungNodeDelaysNeitherTheRunNorTheSkipOfANewLockersJob(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		w.Nodes[0].Store("report", formerHold(), time.Hour)
-		w.Nodes[1].StartedAgo(time.Minute)
-		w.Nodes[2].StartedAgo(time.Hour + 2*time.Second)
-		require.NoError(t, callsWithAHold["TryDo"](t.Context(), w.Open(), succeed))
-		require.Empty(t, w.Nodes[2].Commands(world.InspectScript.SHA+" 1 report"))
+		w.Nodes[2].Hang()
+		for _, want := range []error{nil, redlock.ErrHeld} {
+			begin := time.Now()
+			require.ErrorIs(t, callsWithAHold["TryDo"](t.Context(), w.OpenNow(), succeed), want)
+			require.Less(t, time.Since(begin), 20*time.Millisecond)
+		}
 	})
 }
 

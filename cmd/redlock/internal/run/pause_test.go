@@ -117,9 +117,22 @@ func TestAJobIsNeverToldToWaitOutAPause(t *testing.T) {
 }
 
 func TestOnlyAHoldThatNobodyHasChosenBeginsAfterThePause(t *testing.T) {
-	for flags, want := range map[string]time.Duration{"-E 0": shortHold, "-n --min-hold 100s": 80 * time.Second} {
+	for flags, want := range map[string]time.Duration{"-E 0": 3 * time.Second, "-n --min-hold 100s": 80 * time.Second} {
 		var r *run
 		runOnNewServer(t, flags, func(started *run, _ *world.World) { r = started })
 		assert.InDelta(t, want.Seconds(), r.keptUntil.Sub(r.granted).Seconds(), 0.5, flags)
+	}
+}
+
+// Another machine's Sentinel may date the failover a little later, so that machine is still waiting with the same tick.
+func TestAHoldThatNobodyHasChosenIsLongerOnlyJustAfterAPause(t *testing.T) {
+	for age, want := range map[time.Duration]time.Duration{22 * time.Second: 3 * time.Second, 25 * time.Second: shortHold} {
+		var r *run
+		got := runOnNewServer(t, "-E 0", func(started *run, _ *world.World) {
+			r = started
+			time.Sleep(age - time.Second)
+		})
+		assert.Less(t, got.took, 100*time.Millisecond)
+		assert.InDelta(t, want.Seconds(), r.keptUntil.Sub(r.granted).Seconds(), 0.1, age)
 	}
 }
