@@ -214,7 +214,7 @@ func (l *Locker) requestError(q *request, f *lease.Failure) *QuorumError {
 	for i, n := range e.Nodes {
 		_, wasYoung := errors.AsType[nodeset.WithheldError](n.Err)
 		withheld := l.nodes.Guard.Withheld(i, q.forGuard(), now)
-		prolongsPause := e.lasts > 0 && withheld != nil && n.Err == round.ErrNotHeard       // the other nodes have decided the round
+		prolongsPause := e.lasts > 0 && withheld != nil && !wasYoung && l.isOutdated(n.Err, i)
 		if refusal := l.nodes.Node(i).Stats().Refusing; withheld != nil && refusal != nil { // the refusal may outlast the pause
 			withheld = fmt.Errorf("%w, and it has refused the latest locks: %w", withheld, refusal)
 		}
@@ -223,6 +223,13 @@ func (l *Locker) requestError(q *request, f *lease.Failure) *QuorumError {
 		}
 	}
 	return e
+}
+
+// isOutdated reports whether a round's error for node i says nothing about the present: the other nodes have decided the round
+// without it, or it had a fault that is over, as when a program starts just before its server.
+func (l *Locker) isOutdated(err error, i int) bool {
+	wasFault := err != nil && wire.Cause(err) != "other"
+	return err == round.ErrNotHeard || wasFault && l.nodes.Node(i).Health() == nil
 }
 
 // Error names the operation and the keys, says what happened, and then who holds the key or why nodes have failed.

@@ -179,9 +179,10 @@ func WaitForever() AcquireOption { return Wait(0) }
 // not look like standing by. The reason is ErrHeld or ErrNoQuorum, as a *QuorumError. Votes that rivals
 // have split are reported as ErrHeld, unless the next attempt finds them split too.
 //
-// report is called when the waiting begins, when the class of the reason changes, and every ten seconds
-// while there is no quorum. It runs on the caller's goroutine and delays the next attempt. A panic in it
-// is logged, like one in a Trace. Calls that never wait refuse this option.
+// report is called when the waiting begins, when the class of the reason changes, when an outage turns into
+// a pause of the restart guard, and every ten seconds while there is no quorum. It runs on the caller's
+// goroutine and delays the next attempt. A panic in it is logged, like one in a Trace. Calls that never
+// wait refuse this option.
 func OnWait(report func(reason error)) AcquireOption {
 	return func(c *acquireConfig) { c.onWait, c.onWaitSet = report, true }
 }

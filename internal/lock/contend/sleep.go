@@ -232,8 +232,8 @@ func (w *Waiter) nextReport() <-chan time.Time {
 	return time.After(reportPeriod)
 }
 
-// report calls OnWait with the reason for waiting: the first time, and whenever the reason changes between a held key and
-// an outage of the nodes. During an outage it also calls OnWait once every outageReportPeriod.
+// report calls OnWait with the reason for waiting: the first time, and whenever the reason changes between a held key, a
+// pause and an outage of the nodes. Without a quorum it also calls OnWait once every outageReportPeriod.
 func (w *Waiter) report(failure *lease.Failure) {
 	if !w.reports {
 		return
@@ -246,10 +246,11 @@ func (w *Waiter) report(failure *lease.Failure) {
 	}
 	now := w.now()
 	isOutageDue := !failure.Denied && now.Since(w.reportedAt) >= outageReportPeriod
-	if w.reported != nil && w.reported.Denied == failure.Denied && !isOutageDue {
+	isPause := !failure.Denied && w.advisers.Nodes.QuorumIn(w.request.Request, now) > 0
+	if w.reported != nil && w.reported.Denied == failure.Denied && w.reportedPause == isPause && !isOutageDue {
 		return
 	}
-	w.reported, w.reportedAt = failure, now
+	w.reported, w.reportedAt, w.reportedPause = failure, now, isPause
 	w.events.Report(failure, !w.pauseEnd().Over(now))
 }
 

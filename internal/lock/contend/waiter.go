@@ -84,6 +84,8 @@ type Waiter struct {
 	staysSplit bool           // whether the latest two attempts have both split the votes
 	reported   *lease.Failure // the latest reason for Events.Report, or nil
 	reportedAt clock.Instant
+
+	reportedPause bool // whether that reason was a pause of the restart guard
 }
 
 // Events is told what a waiter does, on the goroutine of the call.

@@ -242,3 +242,21 @@ func TestAnErrorInAPauseGivesTheAdviceThatFits(t *testing.T) {
 		})
 	}
 }
+
+func TestAWaiterThatStartsBeforeItsServerIsToldOfThePauseInsteadOfTheOutage(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		w.Nodes[0].Stop()
+		time.AfterFunc(time.Second, w.Nodes[0].StartEmpty)
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(5*time.Second, cancel)
+		var told []error
+		_, err := w.OpenNow(unlogged).Acquire(ctx, "orders", pauseTTL, redlock.WaitForever(),
+			redlock.OnWait(func(reason error) { told = append(told, reason) }))
+		require.Len(t, told, 2)
+		require.ErrorContains(t, told[0], "connection refused")
+		for _, later := range []error{told[1], err} {
+			require.ErrorContains(t, later, "ends by itself")
+			require.NotContains(t, later.Error(), "connection refused")
+		}
+	})
+}
