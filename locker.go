@@ -54,7 +54,7 @@ type Locker struct {
 // WithTLS sets client certificates and roots. Open does not wait for connections. A node that is down
 // is retried in the background and is not an error, so call [Locker.Ping] to test the connection.
 //
-// Open fails if there are no URLs, if a URL or an option is invalid, or if two URLs lead to the
+// Open fails if there are no URLs or over 99, if a URL or an option is invalid, or if two URLs lead to the
 // same address. It also refuses host:port beside a URL with TLS; write redis:// if that mix is intended.
 // Errors show no more of a URL than host, port, master_name and the name of a faulty parameter.
 // Close the Locker to free its connections and goroutines.
@@ -93,7 +93,7 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 // A panic in a dialer or provider is an error of its node, unless a Ring or ClusterClient runs that code
 // on a goroutine of its own.
 //
-// New fails if there are no clients, if an option is invalid, or if two clients are the same or
+// New fails if there are no clients or over 99, if an option is invalid, or if two clients are the same or
 // have the same address. A nil client is refused too, and so is a Ring of several servers, even in a
 // type that embeds *redis.Ring. Close the Locker before the clients.
 //

@@ -193,7 +193,8 @@ const (
 
 	// GuardOff counts the votes of all nodes, and restores keys only by renewals. If a node restarts
 	// without its keys, it can then help to grant a held key again. Use GuardOff only in tests that
-	// start a server of their own, or if the nodes keep every write and evict no key.
+	// start a server of their own, or if the nodes keep every write and evict no key. A test of a built
+	// program, which cannot pass this option, can declare its server intact instead; see docs/use.md.
 	GuardOff
 
 	// GuardBrief withholds a node's vote for only 2 s after a restart or failover, and calls wait for that. So a holder that is

@@ -44,6 +44,9 @@ func databaseOf(node string) string {
 	return cmp.Or(u.Query().Get("db"), strings.Trim(u.Path, "/"))
 }
 
+// Database returns the number of the database in which node i has the locks.
+func (s Settings) Database(i int) string { return cmp.Or(databaseOf(s.Nodes[i]), "0") }
+
 // endsInItsOnlyDatabase reports whether a database at the end of a list seems to be meant for all nodes. That is not so if the
 // last node is a URL whose scheme or login differs from another node's, as when a shared server has joined the list.
 func endsInItsOnlyDatabase(nodes []string) bool {

@@ -35,6 +35,18 @@ func TestOnlyADatabaseThatSeemsMeantForAllNodesIsRefused(t *testing.T) {
 	}
 }
 
+func TestTheToolsRefuseOver99NodesBeforeTheyConnect(t *testing.T) {
+	_, err := loadList(strings.Repeat("a:1,", 99)+"a:1", false, nil)
+	require.ErrorContains(t, err, "limit is 99")
+}
+
+func TestAnotherProgramsSettingForTheDatabaseOrTLSIsTranslated(t *testing.T) {
+	for text, want := range map[string]string{"db: 2": "host:6379/2", "defaultDatabase: 2": "host:6379/2", "ssl: true": "mean tls?"} {
+		_, err := parseConfig([]byte(text), nil)
+		assert.ErrorContains(t, err, want)
+	}
+}
+
 func TestANodeThatLacksTheLoginOfTheFirstGetsAHintWhenItFails(t *testing.T) {
 	for list, hinted := range map[string]bool{
 		"redis://:s3cret@a,b,c": true, ":s3cret@a,b": true, "redissvc:x@a,b": true, "redis://a,b,c": false, "rediss://a": false,

@@ -71,8 +71,8 @@ func misspelt(node string) string {
 	case strings.Count(node, "[") != strings.Count(node, "]"):
 		return "has a single bracket; give the list without brackets"
 	case strings.Contains(bare, "?"):
-		return "has parameters but no scheme; a URL has one host, and takes those of further Sentinels or servers " +
-			"of a Cluster as ?addr=host:port&addr=host:port"
+		return "has parameters but no scheme, such as redis://, or rediss:// for TLS; a URL has one host, " +
+			"and takes those of further Sentinels or servers of a Cluster as ?addr=host:port&addr=host:port"
 	case strings.Contains(bare, "="):
 		return "is not host:port; REDLOCK_PASSWORD is for the password"
 	}

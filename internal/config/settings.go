@@ -118,7 +118,7 @@ func (from Sources) load() (Settings, error) {
 		return s, errors.New(from.noNodes(s.file, skipped))
 	}
 	from.warnOfSkipped(skipped)
-	if err := from.refuseMissingTLS(s); err != nil {
+	if err := cmp.Or(address.CheckCount(len(s.Nodes)), from.refuseMissingTLS(s)); err != nil {
 		return s, fmt.Errorf("%s: %w", s.Where("nodes"), err)
 	}
 	if endsInItsOnlyDatabase(s.Nodes) {

@@ -40,6 +40,8 @@ var otherMeanings = []struct {
 	{regexp.MustCompile(`^(redlock)?config$`), "only --config or REDLOCK_CONFIG can name a config file"},
 	{regexp.MustCompile(`^redlock(key|token|fence|permit)$`), "redlock run sets that variable for its command"},
 	{regexp.MustCompile(`^(keys|keyname|lockkey)$`), "the key of a lock is an argument on the command line"},
+	{regexp.MustCompile(`^(redlock|redis|default)?(db|database)(index|num|number)?$`), "give each node the database, as in host:6379/2"},
+	{regexp.MustCompile(`^(redlock|redis|use|enable)?ssl(enabled)?$`), "did you mean tls?"},
 }
 
 // qualifier matches what environment variables and other programs put before the name of a setting.

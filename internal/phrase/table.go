@@ -17,21 +17,24 @@ var (
 	GuardAuto   = &Phrase{"GuardAuto", "--restart-guard auto", "restart-guard: auto in the config file"}
 	GuardBrief  = &Phrase{"GuardBrief", "--restart-guard brief", "restart-guard: brief in the config file"}
 	GuardOff    = &Phrase{"GuardOff", "--restart-guard off", "restart-guard: off in the config file"}
-	SetGuardOff = &Phrase{"redlock.WithRestartGuard(redlock.GuardOff)", GuardOff.command, GuardOff.bench}
+	SetGuardOff = &Phrase{"redlock.WithRestartGuard(redlock.GuardOff)" + orDeclare, GuardOff.command, GuardOff.bench}
 )
+
+// orDeclare is for the test of a built program, which cannot pass an option.
+const orDeclare = ", or declare the server intact as in https://github.com/redlock-go/redlock/blob/main/docs/use.md#unit-tests"
 
 // Advice on logins and certificates. The tools keep passwords off the command line, where other users of the machine can read them.
 var (
 	GivePassword = &Phrase{
-		"put it into the node's URL after a colon, as in :password@host",
+		"put it into the node's URL after a colon, as in :password@host, or into your client's options",
 		"set REDLOCK_PASSWORD, or REDLOCK_PASSWORD_FILE", "set REDLOCK_PASSWORD",
 	}
 	CheckPassword = &Phrase{
-		library: "check user and password in the node's URL",
+		library: "check user and password in the node's URL, or in your client's options",
 		command: "check REDLOCK_USERNAME and REDLOCK_PASSWORD, or the URLs",
 	}
 	GiveSentinelPassword = &Phrase{
-		library: "put the Sentinels' password before the host, as in redis+sentinel://:password@host",
+		library: "put the Sentinels' password before the host, as in :password@host",
 		command: "put the Sentinels' password in REDLOCK_SENTINEL_PASSWORD, or REDLOCK_SENTINEL_PASSWORD_FILE",
 	}
 	CheckSentinelPassword = &Phrase{
@@ -42,6 +45,7 @@ var (
 		library: "remove the one before the host, and give the primary's as &password=",
 		command: "remove it from REDLOCK_SENTINEL_PASSWORD or the URL, and put the primary's in REDLOCK_PASSWORD",
 	}
+	Certificates     = &Phrase{"WithTLS", "--cacert, --cert and --key", "the config file's cacert, cert and key"}
 	TrustCertificate = &Phrase{ // package config names the setting for the tools
 		library: "trust its authority with RootCAs in WithTLS or in your client's TLSConfig",
 	}

@@ -51,6 +51,12 @@ const ReaderCommands = "TIME, ZADD, ZREM, ZRANGE, ZSCORE and ZREMRANGEBYSCORE"
 const rights = "the node's user needs SET, GET, DEL, EXISTS, PTTL, PEXPIRE, EVAL, EVALSHA and INFO, " +
 	"on this key and what stands beside it; shared locks also need " + ReaderCommands
 
+// deniesDatabase is Valkey's reply to a user whose db= rule lacks the database.
+const deniesDatabase = "NOPERM No permissions to access database"
+
+// DeniesDatabase reports whether err says that the user may not use the database.
+func DeniesDatabase(err error) bool { return answers(err, strings.ToLower(deniesDatabase)) }
+
 const lacking = "the node lacks a command that locks need, or has renamed it"
 
 // MakeRoom returns the advice for a node that is full or nearly full.
@@ -103,11 +109,12 @@ var advice = []struct{ prefix, text string }{
 	{PrimaryPaused, "as during a failover or CLIENT PAUSE"},
 	{"TRYAGAIN", "the cluster is moving the slot of this key"},
 	{"wrong number of arguments for 'auth'", "the node has no users: give only a password"},
+	{deniesDatabase, "list this database with the user's other ones, as in ACL SETUSER name db=0,2"},
 	{"NOPERM", rights},
 	{"The user executing the script can't", rights},
 	{"ACL failure in script", rights},
-	{"This instance has cluster support disabled", "this node is not a Cluster: write redis://host:port"},
-	{"unknown command 'cluster'", "this node is not a Cluster: if it is a Sentinel, write redis+sentinel://"},
+	{"This instance has cluster support disabled", "this node is not a Cluster: remove +cluster from its URL, or use a client for one server"},
+	{"unknown command 'cluster'", "this node is not a Cluster: if it is a Sentinel, write +sentinel for +cluster, and add ?master_name=NAME"},
 	{"unknown command", lacking},
 	{"Unknown Redis command", lacking}, // in a script
 	{"NOTIME", "shared locks need TIME in scripts; other locks work without it"},

@@ -48,6 +48,13 @@ func TestAllListsAgreeAboutEachErrorReply(t *testing.T) {
 	}
 }
 
+func TestADeniedDatabaseGetsNoAdviceOnCommands(t *testing.T) {
+	err := Explain(&Unreached{Redact(Error("NOPERM No permissions to access database"))})
+	assert.ErrorContains(t, err, "db=")
+	assert.NotContains(t, err.Error(), rights)
+	assert.False(t, DeniesDatabase(Error("NOPERM No permissions to access the 'database' key")))
+}
+
 func TestEachCodeInAListHasARowAmongTheErrorReplies(t *testing.T) {
 	lists := []string{passingCause.String(), writeCause.String(), keyCause.String(), expand(luaFile("refused"))}
 	for _, a := range advice {

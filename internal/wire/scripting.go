@@ -48,7 +48,7 @@ func ScriptingOf(load, trial error, eval func() error) (Scripting, error) {
 			"allow EVAL and EVALSHA", err)
 	default:
 		return 0, unfit("knows no scripts, so no lock could be released there; "+
-			"if it is a Sentinel, write redis+sentinel://host:port?master_name=NAME"+phrase.OrFailoverClient.Error(), err)
+			"if it is a Sentinel, write redis+sentinel://host:port?master_name=NAME (rediss+ for TLS)"+phrase.OrFailoverClient.Error(), err)
 	}
 }
 

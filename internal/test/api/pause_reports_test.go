@@ -204,7 +204,7 @@ func TestTraceAndStatsShowThePauseAsOneWaitAndNoFailure(t *testing.T) {
 func TestAnErrorInAPauseGivesTheAdviceThatFits(t *testing.T) {
 	const (
 		ends     = `\(this pause of the restart guard ends by itself`
-		forTests = ends + `; only in tests, avoid this with redlock\.WithRestartGuard\(redlock\.GuardOff\)\)$`
+		forTests = ends + `; only in tests, avoid this with redlock\.WithRestartGuard\(redlock\.GuardOff\), or declare .*#unit-tests\)$`
 		offer    = ends + `; if you know that no lock which is still held was lost there, end it with redis-cli SET redlock-greeting-intact `
 		risk     = `, in the locks' database - if one was, it can get a second holder\)$`
 		ofOne    = offer + `[0-9a-f]{8} on that server` + risk

@@ -192,8 +192,8 @@ func TestUsualMistakesWithSentinelAndClusterURLsAreNamedWithTheirRemedy(t *testi
 		url(hung.Addr(), "locks"):                       hung.Addr() + ": no answer in time",
 		url(set.Primary().Addr(), "locks"):              "is not a Sentinel: .*26379",
 		"rediss" + url(open.Addr(), "locks")[5:]:        `does not speak TLS, use redis\+sentinel://`,
-		"redis+cluster://" + set.Primary().Addr():       "is not a Cluster: write redis://",
-		"redis+cluster://:hidden@" + open.Addr() + "/0": `is not a Cluster: if it is a Sentinel, write redis\+sentinel://`,
+		"redis+cluster://" + set.Primary().Addr():       "is not a Cluster: remove .cluster from its URL",
+		"redis+cluster://:hidden@" + open.Addr() + "/0": `is not a Cluster: if it is a Sentinel, write \+sentinel`,
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()

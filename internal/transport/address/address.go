@@ -44,8 +44,8 @@ const DefaultNodeTimeout = 300 * time.Millisecond
 // but only those for addresses, the login and TLS have an effect. In an invalid URL, any part may be a password. So errors
 // about it show only its position, and the name of a parameter that is at fault.
 func Parse(urls []string, nodeTimeout time.Duration) ([]Node, error) {
-	if len(urls) == 0 {
-		return nil, errors.New("redlock: urls: no nodes given; 1 or more are needed, best an odd number")
+	if err := CheckCount(len(urls)); err != nil {
+		return nil, fmt.Errorf("redlock: urls: %w", err)
 	}
 	nodes := make([]Node, len(urls))
 	places := make([][]string, len(urls))
@@ -70,6 +70,20 @@ func Parse(urls []string, nodeTimeout time.Duration) ([]Node, error) {
 	return nodes, checkDistinct(places, phrase.Node, false)
 }
 
+// CheckCount refuses a list without nodes, and one so long that it must be a mistake. Thousands of nodes would take hundreds
+// of megabytes, and no round would end in time.
+func CheckCount(nodes int) error {
+	const most = 99
+	switch {
+	case nodes == 0:
+		return errors.New("no nodes given; 1 or more are needed, best an odd number")
+	case nodes > most:
+		return fmt.Errorf("%d nodes given, but the limit is %d; each lock goes to all of them, "+
+			"so give all clients the same 3 or 5 servers, or a Cluster as one node", nodes, most)
+	}
+	return nil
+}
+
 // AsksForTLS reports whether the name of a node has a scheme for TLS.
 func AsksForTLS(node string) bool {
 	node = strings.ToLower(node)
@@ -89,7 +103,7 @@ func RefusePartialTLS(nodes []string) error {
 
 // refusal explains why urls[i] is invalid. A connection string comes whole, or split at its commas.
 func refusal(urls []string, i int, cause error) error {
-	const advice = "add the password, percent-encoded, as in redis://user:password@host"
+	const advice = "add the password, percent-encoded, before the host, as in user:password@host"
 	if trimmed := strings.TrimSpace(urls[i]); trimmed != urls[i] && (isHostAndPort(trimmed) || isComplete(trimmed)) {
 		return invalid(i, errors.New("the address begins or ends with a newline or a space; remove it"))
 	}
@@ -157,8 +171,8 @@ func Name(addr string) string {
 // NamesOf names the nodes of clients. The name is the address, or the position if a client has no
 // single address, or one that may include a password.
 func NamesOf(clients []redis.UniversalClient) ([]string, error) {
-	if len(clients) == 0 {
-		return nil, errors.New("redlock: clients: no nodes given; 1 or more are needed, best an odd number")
+	if err := CheckCount(len(clients)); err != nil {
+		return nil, fmt.Errorf("redlock: clients: %w", err)
 	}
 	names := make([]string, len(clients))
 	addrs := make([][]string, len(clients))

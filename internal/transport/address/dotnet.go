@@ -1,18 +1,23 @@
 package address
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"regexp"
 	"strings"
+
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 var (
 	// dotnetOption matches an option of StackExchange.Redis with its value. One that begins with $ renames a command.
+	// The last line has what other clients for .NET add to choose the keys or the login.
 	dotnetOption = regexp.MustCompile(`(?is)^(abortConnect|allowAdmin|asyncTimeout|channelPrefix|` +
 		`checkCertificateRevocation|configChannel|configCheckSeconds|connectRetry|connectTimeout|defaultDatabase|` +
 		`highIntegrity|keepAlive|name|password|protocol|proxy|resolveDns|responseTimeout|serviceName|setlib|ssl|` +
-		`sslHost|sslProtocols|syncTimeout|tiebreaker|tunnel|user|version|writeBuffer|\$[a-z]+)\s*=\s*(.*)$`)
+		`sslHost|sslProtocols|syncTimeout|tiebreaker|tunnel|user|version|writeBuffer|\$[a-z]+|` +
+		`database|db|prefix|keyPrefix|username)\s*=\s*(.*)$`)
 
 	plainHost     = regexp.MustCompile(`^([\w.-]+|\[[0-9a-fA-F:.]+\])(:\d{1,5})?$`)
 	usualPort     = regexp.MustCompile(`:\d{4,5}$`)
@@ -33,12 +38,21 @@ func RefuseConnectionString(list, passwordAdvice string) error {
 	if sentinels {
 		c.hosts = nil
 		text += "with serviceName its hosts are Sentinels, so write " +
-			"redis+sentinel://host:26379?master_name=NAME&addr=host2:26379; " +
-			"for independent servers "
+			schemeFor(c.usesTLS) + "+sentinel://host:26379" + c.path() + "?master_name=NAME&addr=host2:26379"
+		if c.user() != "" {
+			text += "&username=" + c.user()
+		}
+		text += "; for independent servers "
 	}
 	text += "write " + strings.Join(c.urls(), ",") + " instead"
+	if c.hosts == nil && HasScheme(list) { // the options follow a URL, which is not shown
+		text += ", and keep the login and the database of your URL"
+	}
 	if c.options["password"] != "" {
 		text += ", and " + passwordAdvice
+	}
+	if cmp.Or(c.options["prefix"], c.options["keyprefix"]) != "" {
+		text += ", and give the prefix with " + phrase.KeyPrefix.Error()
 	}
 	if len(c.hosts) > 1 {
 		text += "; several hosts in such a string are usually a primary with its replicas, " +
@@ -51,6 +65,7 @@ func RefuseConnectionString(list, passwordAdvice string) error {
 type connectionString struct {
 	hosts   []string
 	options map[string]string
+	usesTLS bool
 }
 
 func readConnectionString(list string) connectionString {
@@ -66,22 +81,36 @@ func readConnectionString(list string) connectionString {
 			c.hosts = append(c.hosts, part)
 		}
 	}
+	c.usesTLS = strings.EqualFold(c.options["ssl"], "true") || AsksForTLS(list)
 	return c
+}
+
+// user returns the user's name, or a placeholder if that is not safe to show, or "" if there is no user.
+func (c connectionString) user() string {
+	user := cmp.Or(c.options["user"], c.options["username"])
+	if user != "" && !plainUser.MatchString(user) {
+		return "USER"
+	}
+	return user
+}
+
+// path returns the path of a URL that selects the database, or "".
+func (c connectionString) path() string {
+	if database := cmp.Or(c.options["defaultdatabase"], c.options["database"], c.options["db"]); plainDatabase.MatchString(database) {
+		return "/" + database
+	}
+	return ""
 }
 
 // urls returns a URL without a password for each host. Without hosts, it returns one URL with the placeholder host:port.
 func (c connectionString) urls() (urls []string) {
-	before, after := "redis://", "" // the parts of the URL before and after the host
+	before, after := schemeFor(c.usesTLS)+"://", c.path() // the parts of the URL before and after the host
 	defaultPort := "6379"
-	if strings.EqualFold(c.options["ssl"], "true") {
-		before = "rediss://"
+	if c.usesTLS {
 		defaultPort = "6380"
 	}
-	if user := c.options["user"]; plainUser.MatchString(user) {
-		before += user + "@"
-	}
-	if database := c.options["defaultdatabase"]; plainDatabase.MatchString(database) {
-		after = "/" + database
+	if c.user() != "" {
+		before += c.user() + "@"
 	}
 	for _, host := range c.hosts {
 		if _, _, err := net.SplitHostPort(host); err != nil {

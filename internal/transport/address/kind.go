@@ -1,7 +1,6 @@
 package address
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -80,7 +79,7 @@ func (k kind) malformed() error {
 // severalHosts returns an error if a Sentinel or Cluster URL has hosts separated by commas, as other libraries allow,
 // and otherwise nil. The error shows the hosts only if none of them can be a piece of a password.
 func (k kind) severalHosts(raw string) error {
-	scheme, rest, _ := strings.Cut(raw, "://")
+	_, rest, _ := strings.Cut(raw, "://")
 	end := strings.IndexAny(rest+"/", "/?#")
 	login, list := "", rest[:end]
 	if _, hosts, found := strings.CutLast(list, "@"); found {
@@ -107,16 +106,26 @@ func (k kind) severalHosts(raw string) error {
 		}
 		query = append(query, "addr="+host)
 	}
-	plain, _ := splitScheme(scheme)
-	return fmt.Errorf("a URL has only one host before its parameters; write %s%s://%s%s?%s",
-		cmp.Or(plain, "redis"), k, login, hosts[0], strings.Join(query, "&"))
+	return fmt.Errorf("a URL has only one host before its parameters; write %s%s://%s%s?%s, and keep any database and other parameters",
+		schemeFor(AsksForTLS(raw)), k, login, hosts[0], strings.Join(query, "&"))
 }
+
+func schemeFor(usesTLS bool) string {
+	if usesTLS {
+		return "rediss"
+	}
+	return "redis"
+}
+
+// Valkey has several databases even in a Cluster, so other clients may hold their locks in one of those.
+const onlyDatabaseZero = "in a Cluster, redlock uses only database 0, where it does not exclude the clients of another; " +
+	"remove the database once all clients of these locks use database 0"
 
 // checkSet refuses mistakes that go-redis accepts in a Sentinel or Cluster URL, and would then ignore or quote in errors.
 func checkSet(u *url.URL, n Node) error {
 	switch {
 	case n.cluster != nil && strings.Trim(u.Path, "/0") != "":
-		return errors.New("in a Cluster, redlock uses only database 0; remove the path")
+		return errors.New(onlyDatabaseZero)
 	case n.sentinel != nil && n.sentinel.MasterName == "":
 		return errors.New("a Sentinel set needs the name under which the Sentinels know its primary; add ?master_name=NAME")
 	}

@@ -56,15 +56,16 @@ func endOfFirst(list string, isSeparator func(rune) bool) int {
 		}
 	}
 	first := strings.TrimSpace(list[:end])
+	// Only a URL may search for the next URL, or each host:port of a long list would read the whole rest.
+	if !strings.Contains(first, "://") || !isOpenEnded(first) && isComplete(first) {
+		return end
+	}
 	beforeNextURL, _, urlFollows := strings.Cut(list[end:], "://")
 	if isOpenEnded(first) {
 		if !urlFollows {
 			return len(strings.TrimRightFunc(list, isSeparator))
 		}
 		return end + len(trimLastElement(beforeNextURL, isSeparator))
-	}
-	if !HasScheme(first) || isComplete(first) {
-		return end
 	}
 	if at := strings.LastIndex(beforeNextURL, "@"); at >= 0 {
 		return nextSeparator(end + at)

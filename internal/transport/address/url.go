@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 var errMalformed = errors.New("not of the form host:port, redis://[user:password@]host[:port][/database], rediss:// for TLS, " +
@@ -42,7 +44,7 @@ func parse(raw string) (Node, error) {
 		return Node{}, cmp.Or(k.severalHosts(raw), k.malformed())
 	}
 	if strayPassword.MatchString(u.Path) {
-		return Node{}, errors.New("the path seems to include a password; write " + k.login())
+		return Node{}, errors.New("the path seems to include a password; write " + k.login(u.Scheme))
 	}
 	u.RawQuery, err = k.effectiveQuery(parameters, u.Scheme)
 	if err != nil {
@@ -152,10 +154,10 @@ func (k kind) effectiveQuery(parameters []parameter, scheme string) (string, err
 		isRepeated := slices.ContainsFunc(parameters[i+1:], func(later parameter) bool { return later.name == p.name })
 		switch {
 		case !k.knows(p.name):
-			return "", k.unknownParameter(p, i+1, afterPassword)
+			return "", k.unknownParameter(p, i+1, afterPassword, scheme)
 		case isRepeated && p.name != "addr": // skip p, because the last parameter of a name counts
 		case !k.takes(p.text):
-			return "", fmt.Errorf("parameter %s has an invalid value; correct or remove it", p.name)
+			return "", fmt.Errorf("parameter %s has an invalid value; correct it", p.name)
 		case p.swallowsParameter():
 			return "", fmt.Errorf("the value of %s includes another parameter; "+
 				"put ? only before the first parameter, and & before the others", p.name)
@@ -188,28 +190,49 @@ func (k kind) takes(query string) bool {
 var nameAndValue = regexp.MustCompile(
 	`^([A-Z]{1,12}|[A-Z]?[a-z]{1,16})([_.-][a-zA-Z]{1,16}|[A-Z][a-z]{1,16}){0,4}=[^=]`)
 
-// loginParameter matches the names that other libraries have for a user or a password.
-var loginParameter = regexp.MustCompile(`(?i)^(sentinel[_.-]?)?(username|password)$`)
-
-func (k kind) unknownParameter(p parameter, number int, afterPassword bool) error {
-	used := slices.DeleteFunc(slices.Clone(effective), func(name string) bool { return !k.knows(name) })
-	advice := "remove it (the parameters of go-redis are accepted, and these are used: " + strings.Join(append(used, Mark), ", ") + ")"
-	switch {
-	case afterPassword || !nameAndValue.MatchString(p.text):
-		return fmt.Errorf("parameter number %d is unknown, and not shown because it may be a password; %s",
-			number, advice)
-	case loginParameter.MatchString(p.name):
-		return fmt.Errorf("parameter %s is unknown; write %s", p.name, k.login())
+func (k kind) unknownParameter(p parameter, number int, afterPassword bool, scheme string) error {
+	advice := k.inPlaceOf(p.name, scheme)
+	if afterPassword || !nameAndValue.MatchString(p.text) {
+		return fmt.Errorf("parameter number %d is unknown, and not shown because it may be a password; %s", number, advice)
 	}
 	return fmt.Errorf("parameter %s is unknown; %s", p.name, advice)
 }
 
-// login returns, for error messages, how to write the user and the password in this kind of URL.
-func (k kind) login() string {
-	if k == sentinelSet {
-		return "redis+sentinel://user:password@host for the Sentinels, and &username=…&password=… for the primary"
+// inPlaceOf says what to write for a parameter of another library. A user who just removed dbindex=2 would lock beside
+// the holders in database 2, and one who removed ssl=true would send the password unencrypted.
+func (k kind) inPlaceOf(name, scheme string) string {
+	has := func(pattern string) bool { return regexp.MustCompile("(?i)" + pattern).MatchString(name) }
+	isDatabase := has(`^(redis|default)?.?db|database|^(select|index)$`)
+	switch {
+	case has(`ssl|tls|secure|cert|verify|^ca.?(file|path)|^scheme$`):
+		return fmt.Sprintf("for TLS, begin the URL with rediss%s:// instead, and give any certificates with %v", k, phrase.Certificates)
+	case has(`user(.?name)?$|pass|pwd|auth`):
+		return "write " + k.login(scheme)
+	case isDatabase && k == cluster:
+		return onlyDatabaseZero
+	case isDatabase:
+		return "write the database as db=NUMBER instead"
+	case has(`prefix|namespace`):
+		return fmt.Sprintf("if it is a prefix for keys, give it with %v instead", phrase.KeyPrefix)
+	case has(`master|sentinel|service|cluster|^(addr|host)(s?$|\[)`) && scheme != "unix":
+		return fmt.Sprintf("write a Sentinel set as %[1]s+sentinel://host:26379?master_name=NAME&addr=host2:26379, "+
+			"a Cluster as %[1]s+cluster://host:port?addr=host2:port, or one server as %[1]s://host:port, "+
+			"and keep the login and the database", scheme)
 	}
-	return "redis" + string(k) + "://user:password@host"
+	used := slices.DeleteFunc(slices.Clone(effective), func(name string) bool { return !k.knows(name) })
+	return "remove it, unless it chooses the server, the database, a key prefix, TLS or the login " +
+		"(the parameters of go-redis are accepted, and these are used: " + strings.Join(append(used, Mark), ", ") + ")"
+}
+
+// login returns, for error messages, how to write the user and the password in this kind of URL.
+func (k kind) login(scheme string) string {
+	switch {
+	case k == sentinelSet:
+		return scheme + "+sentinel://user:password@host for the Sentinels, and &username=…&password=… for the primary"
+	case scheme == "unix":
+		return "unix://user:password@/path"
+	}
+	return scheme + string(k) + "://user:password@host"
 }
 
 // isHostAndPort reports whether raw is an address as go-redis takes it. A bare name is not, because it may be a part of

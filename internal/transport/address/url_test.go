@@ -59,7 +59,7 @@ func TestURLsThatDependOnTheVersionOfTheClientLibraryMeanTheSameAsToIt(t *testin
 
 func TestAFaultyParameterIsNamedWithoutItsValue(t *testing.T) {
 	for query, want := range map[string]string{
-		"ssl_cert_reqs=hunter":       "parameter ssl_cert_reqs is unknown; remove it",
+		"ssl_cert_reqs=hunter":       "parameter ssl_cert_reqs is unknown; for TLS",
 		"db=1&connectTimeout=hunter": "parameter connectTimeout is unknown",
 		"DB=1":                       "parameter DB is unknown",
 		"password=a&hunter=b":        "parameter password is unknown; write redis://user:password@host",
@@ -80,6 +80,54 @@ func TestAFaultyParameterIsNamedWithoutItsValue(t *testing.T) {
 			assert.NotContains(t, err.Error(), "hunter")
 		}
 	}
+}
+
+func TestAdviceOnAParameterOfAnotherLibraryKeepsItsMeaning(t *testing.T) {
+	for want, urls := range map[string]string{
+		"db=NUMBER": `redis://h?dbindex=2 redis://h?database=2 redis://h?DB=2 redis://h?defaultDatabase=2 unix:///s?db_index=2
+			redis+sentinel://h?master_name=m&password=p&database=2`,
+		"clients of another": `redis+cluster://h?db=2 redis+cluster://h?database=2 redis+cluster://h/2`,
+		"WithKeyPrefix":      `redis://h?keyPrefix=a: redis://h?prefix=a: redis://h?key_prefix=a: redis://h?namespace=a`,
+		"with rediss://":     `redis://h?ssl=true redis://h?tls redis://h?useSsl=true redis://h?ssl[cafile]=a redis://h?scheme=tls`,
+		"rediss+cluster://":  `redis+cluster://h?ssl=true rediss://h?redis_cluster=1 rediss://h?addr=i:1 rediss-cluster://h,i`,
+		"rediss+sentinel://": `rediss://h?master_name=m rediss://h?sentinelMasterId=m rediss://h?service_name=m
+			rediss://h?redis_sentinel=m rediss://h?host[i:26379] rediss+sentinel://h?sentinel_password=p rediss-sentinel://h,i`,
+		"rediss://user:password@": `rediss://h?password=p rediss://h?auth=p rediss://h?auth[]=p rediss://h?user=u`,
+		"unix://user:password@":   `unix:///s?password=p`,
+		"keep any database":       `redis+sentinel://h,i/2?master_name=m`,
+		"remove it, unless":       `redis://h?readBufferSize=1 redis://h?useReplicas=true redis://h?port=1`,
+	} {
+		for raw := range strings.FieldsSeq(urls) {
+			_, err := Parse([]string{raw}, time.Second)
+			assert.ErrorContains(t, err, want, raw)
+		}
+	}
+	for _, raw := range []string{"redis://h?db=2", "unix://u:p@/s?db=2", "rediss+sentinel://h?master_name=m&db=2"} {
+		if n, err := parse(raw); assert.NoError(t, err, raw) {
+			assert.Equal(t, 2, n.DB, raw)
+		}
+	}
+	_, err := parse("redis://h?db=two")
+	assert.NotContains(t, err.Error(), "remove")
+}
+
+func TestOver99NodesAreRefused(t *testing.T) {
+	var urls []string
+	for i := range 100 {
+		urls = append(urls, fmt.Sprint("unix:///", i))
+	}
+	_, err := Parse(urls[:99], time.Second)
+	require.NoError(t, err)
+	_, err = Parse(urls, time.Second)
+	require.ErrorContains(t, err, "99")
+	_, err = NamesOf(make([]redis.UniversalClient, 100))
+	require.ErrorContains(t, err, "99")
+}
+
+// In quadratic time, this list would outlast the timeout of go test.
+func TestAHugeListIsSplitInLinearTime(t *testing.T) {
+	const nodes = 2_000_000
+	require.Len(t, Split(strings.Repeat("a:1,", nodes), func(r rune) bool { return r == ',' }), nodes+1)
 }
 
 func TestListsAreSplitBetweenNodesAndNotWithinPasswords(t *testing.T) {
