@@ -64,6 +64,13 @@ func TestACommandAmongTheKeysIsRefusedBeforeConnecting(t *testing.T) {
 	assert.Zero(t, servers[0].CommandCount())
 }
 
+func TestAFolderAmongTheKeysIsNotCalledAProgram(t *testing.T) {
+	_, i := embedded(t, 1)
+	got := i.run(t, "run", "job", t.TempDir(), "--", "true")
+	assert.Equal(t, cli.ExitUsage, got.status)
+	assert.Contains(t, got.err, "looks like part of a command")
+}
+
 func TestOrdinaryKeysAndDeclaredOnesAreLocked(t *testing.T) {
 	_, i := embedded(t, 1)
 	i.env["REDLOCK_CONFIG"] = fileWith(t, "node-timeout: 5s")

@@ -54,7 +54,7 @@ func TestIntactListsTheCodesAndStoresEachOnItsNode(t *testing.T) {
 	a, b, c := codeOf(t, servers[0]), codeOf(t, servers[1]), codeOf(t, servers[2])
 	list := func(states ...string) (want outcome) {
 		for n, state := range states {
-			want.out += servers[n].Addr() + ": " + state + "\n"
+			want.out += servers[n].Addr() + ": " + state + " for clients without a prefix in database 0\n"
 		}
 		return want
 	}
@@ -115,7 +115,9 @@ func TestIntactCoversOnePrefixAndDatabase(t *testing.T) {
 	t.Parallel()
 	server := redistest.FreshForTest(t, 1)[0]
 	i, code := onNodes(server.URL()+"/3"), codeOf(t, server)
-	require.Zero(t, i.run(t, "intact", code, "--prefix", "app:").status)
+	got := i.run(t, "intact", code, "--prefix", "app:")
+	require.Zero(t, got.status)
+	assert.Contains(t, got.out, `the prefix "app:" in database 3`)
 	third := redis.NewClient(&redis.Options{Addr: server.Addr(), DB: 3})
 	defer func() { _ = third.Close() }()
 	assert.Equal(t, code, third.Get(t.Context(), "app:"+intactKey).Val())

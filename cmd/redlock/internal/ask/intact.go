@@ -31,7 +31,8 @@ and was not in a pause before, or if redlock status lists every lock that is sti
 are wrong, a lock can get a second holder.
 
 The error of a long pause has the codes. Without codes, this command only lists them. A declaration
-covers one prefix and database, and ends with the node's next start or promotion.
+covers one prefix and database, so give the --prefix and the URLs that the paused clients use. It
+ends with the node's next start or promotion.
 
 Exit status: 0 if each code is stored; 1 if no node has one of them; 69 if a node has not stored
 its code, or for a list if no majority has answered.`,
@@ -46,32 +47,37 @@ its code, or for a list if no majority has answered.`,
 			if len(args) > 0 && len(codes) == 0 || slices.ContainsFunc(codes, isInvalid) {
 				return cli.UsageError(c, "a code has 8 digits from 0 to f; redlock intact without arguments lists them")
 			}
-			return a.WithNodes(func(ctx context.Context, _ cli.Settings, l *redlock.Locker) error {
-				return declare(ctx, a, seam.LayersOf(l).Nodes, codes)
+			return a.WithNodes(func(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
+				return declare(ctx, a, s, seam.LayersOf(l).Nodes, codes)
 			})
 		},
 	}
 }
 
 // declare stores each code on the node that has it, and prints a line for each node.
-func declare(ctx context.Context, a *cli.App, nodes *nodeset.Set, codes []string) error {
+func declare(ctx context.Context, a *cli.App, s cli.Settings, nodes *nodeset.Set, codes []string) error {
 	values, err := storeCodes(ctx, nodes, codes)
 	if err != nil {
 		return err
 	}
 	var lines strings.Builder
 	var failed wire.Faults
+	clients := "without a prefix"
+	if s.Prefix != "" {
+		clients = fmt.Sprintf("with the prefix %q", s.Prefix)
+	}
 	stale, isList := slices.Clone(codes), len(codes) == 0
 	for i, n := range nodes.All() {
 		code, err := n.Identity().Code(), values.Errs[i] // a node that has restarted meanwhile has another code by now
-		state := code + " not declared"
+		scope := fmt.Sprintf(" for clients %s in database %s", clients, s.Database(i))
+		state := code + " not declared" + scope
 		switch {
 		case err != nil:
 			state = strings.TrimSpace(code + " " + err.Error())
 		case code == "":
 			state = "has no code: it is a replica, does not tell its master_replid, or is a Cluster with a primary down"
 		case strings.Contains(values.Values[i], code):
-			state = code + " declared intact"
+			state = code + " declared intact" + scope
 		case slices.Contains(codes, code):
 			err = errors.New("its key has another value by now; try again")
 		}
@@ -107,7 +113,7 @@ func storeCodes(ctx context.Context, nodes *nodeset.Set, codes []string) (values
 		return get
 	}
 	text := func(reply wire.Value, err error) (string, error) {
-		if wire.DeniesKey(err) { // the usual advice is about the rights for locks
+		if wire.DeniesKey(err) && !wire.DeniesDatabase(err) { // the usual advice is about the rights for locks
 			err = fmt.Errorf("NOPERM its user needs GET and SET on %q", nodes.IntactKey())
 		}
 		return reply.Text, err

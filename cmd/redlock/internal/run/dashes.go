@@ -22,11 +22,13 @@ func (r *run) checkDashes(c *cobra.Command) error {
 		return nil
 	}
 	for _, key := range r.keys[1:] {
+		isPath := isForeignPath(key, r.keys[0])
 		switch {
-		case key == "exec" || key == "run": // its program may be missing from cron's PATH, or have been taken for the first key
+		// The program of such an argument may be missing from cron's PATH, or have been taken for the first key.
+		case key == "exec" || key == "run" || isPath && isFolder(key):
 			return cli.UsageError(c, fmt.Sprintf("%q looks like part of a command, but would be locked as a key; "+
 				"write KEY -- before the whole command, or add --several-keys if it is a key", key))
-		case isForeignPath(key, r.keys[0]) || child.Find(key) == nil:
+		case isPath || child.Find(key) == nil:
 			return cli.UsageError(c, fmt.Sprintf("%q looks like a program, but would be locked as a key; "+
 				"put -- before it to run it, or add --several-keys if it is a key", key))
 		}
@@ -50,6 +52,11 @@ func isForeignPath(key, first string) bool {
 	}
 	file, err := os.Stat(key)
 	return err == nil && !file.IsDir()
+}
+
+func isFolder(path string) bool {
+	file, err := os.Stat(path)
+	return err == nil && file.IsDir()
 }
 
 // CheckHelp refuses a request for help that may be meant for the command. "run KEY mysqldump -h db" would otherwise print
