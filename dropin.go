@@ -3,6 +3,7 @@ package redlock
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -11,6 +12,7 @@ import (
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 // This file exists only for the adapters in contrib. Package dropin says what they need. The library never reads the variables
@@ -53,6 +55,26 @@ func adjustForAdapter(nodes *nodeset.Config, advisers *contend.Advisers) {
 	advisers.MaxLinger = 200 * time.Millisecond // the node timeout is far too long to wait for a rival's rollback
 	advisers.Pauses.AfterRestarts = true        // many users of redsync go on without the lock after an error
 }
+
+// inAdapterWords replaces the options that a node's error advises by what the adapter's users can set. It returns any other
+// err itself, because those are compared with ==.
+func inAdapterWords(err error) error {
+	text := strings.ReplaceAll(err.Error(), phrase.GuardBrief.Error(), "REDSYNC_RESTART_GUARD=brief")
+	text = strings.ReplaceAll(text, phrase.GuardOff.Error(), "REDSYNC_RESTART_GUARD=off")
+	text = strings.ReplaceAll(text, "("+phrase.KeyPrefix.Error()+")", "in the mutex's name")
+	if text == err.Error() {
+		return err
+	}
+	return &rewordedError{text, err}
+}
+
+type rewordedError struct {
+	text string
+	err  error
+}
+
+func (e *rewordedError) Error() string { return e.text }
+func (e *rewordedError) Unwrap() error { return e.err }
 
 func (l *Locker) timeoutOf(q *request) time.Duration {
 	if q.limit > 0 {

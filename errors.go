@@ -221,6 +221,9 @@ func (l *Locker) requestError(q *request, f *lease.Failure) *QuorumError {
 		if wasYoung || prolongsPause {
 			e.Nodes[i].Err = nodeset.WithheldError{Reason: cmp.Or(withheld, errWasWithheld)}
 		}
+		if l.cfg.isAdapter && n.Err != nil {
+			e.Nodes[i].Err = inAdapterWords(e.Nodes[i].Err)
+		}
 	}
 	return e
 }

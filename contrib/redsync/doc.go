@@ -30,7 +30,8 @@
 // The environment variable REDSYNC_RESTART_GUARD gives up some of this safety:
 //
 //	brief   The pause is 2 s, in which holders restore their keys. A holder that is paused or cut off can get a rival.
-//	off     There is no pause, and any held lock can be granted again after a restart. Use this only in tests.
+//	off     There is no pause, and any held lock can be granted again after a restart. Use this only in tests,
+//	        or for locks that only save work.
 //
 // From ignores the variable, and behaves as the [redlock.GuardMode] of your Locker says: by default, calls fail after a
 // restart that the Locker has seen.

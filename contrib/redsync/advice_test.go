@@ -1,0 +1,54 @@
+package redsync_test
+
+import (
+	"fmt"
+	"regexp"
+	"testing"
+
+	"github.com/alicebob/miniredis/v2"
+	"github.com/alicebob/miniredis/v2/server"
+	goredislib "github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/test/redistest"
+)
+
+func TestAdviceOnTheGuardNamesTheVariableAndWorks(t *testing.T) {
+	for name, prepare := range map[string]func(*testing.T) *goredislib.Client{
+		"a server without INFO": func(t *testing.T) *goredislib.Client {
+			node := miniredis.RunT(t)
+			node.Server().SetPreHook(func(peer *server.Peer, command string, _ ...string) (answered bool) {
+				if command == "INFO" {
+					peer.WriteError("ERR unknown command 'info'")
+				}
+				return command == "INFO"
+			})
+			return goredislib.NewClient(&goredislib.Options{Addr: node.Addr()})
+		},
+		"a full cache": func(t *testing.T) *goredislib.Client {
+			cache := redistest.ForTest(t, 1, "--maxmemory-policy", "allkeys-lru")[0]
+			c := goredislib.NewClient(&goredislib.Options{Addr: cache.Addr()})
+			require.NoError(t, c.SetRange(t.Context(), "cached", 30<<20, "x").Err())
+			var used int
+			_, err := fmt.Sscan(c.InfoMap(t.Context(), "memory").Item("Memory", "used_memory"), &used)
+			require.NoError(t, err)
+			require.NoError(t, c.ConfigSet(t.Context(), "maxmemory", fmt.Sprint(used+1<<20)).Err())
+			return c
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			client := prepare(t)
+			t.Cleanup(func() { _ = client.Close() })
+			rs := over(t, client)
+			err := rs.NewMutex("job").TryLock()
+			require.Error(t, err)
+			require.NotRegexp(t, "Guard(Brief|Off)", err.Error())
+			advised := regexp.MustCompile(`REDSYNC_RESTART_GUARD=(\w+) for`).FindStringSubmatch(err.Error())
+			require.NotNil(t, advised, err)
+			require.NoError(t, rs.Close())
+
+			t.Setenv("REDSYNC_RESTART_GUARD", advised[1])
+			require.NoError(t, over(t, client).NewMutex("job").Lock())
+		})
+	}
+}
