@@ -32,7 +32,7 @@ func (l *Login) begin(ctx context.Context, o *redis.Options) (user, password str
 	switch {
 	case o.StreamingCredentialsProvider != nil:
 		var c auth.Credentials
-		if c, l.unsubscribe, err = o.StreamingCredentialsProvider.Subscribe(l); err == nil {
+		if c, l.unsubscribe, err = l.subscribe(ctx, o.StreamingCredentialsProvider); err == nil {
 			user, password = c.BasicAuth()
 		}
 	case o.CredentialsProviderContext != nil:
@@ -44,6 +44,14 @@ func (l *Login) begin(ctx context.Context, o *redis.Options) (user, password str
 	}
 	l.remember(password)
 	return user, password, err
+}
+
+// subscribe waits for the first credentials of p. It gives up when ctx ends only if p takes a ctx.
+func (l *Login) subscribe(ctx context.Context, p auth.StreamingCredentialsProvider) (auth.Credentials, auth.UnsubscribeFunc, error) {
+	if p, ok := p.(auth.ContextStreamingCredentialsProvider); ok {
+		return p.SubscribeWithContext(ctx, l)
+	}
+	return p.Subscribe(l)
 }
 
 // OnNext takes new credentials from the provider.
