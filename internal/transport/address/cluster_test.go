@@ -85,14 +85,6 @@ func TestMapOfSlotsMustComeFromTheURLOrListAKnownServer(t *testing.T) {
 			cmd.SetVal([]redis.ClusterSlot{{Nodes: []redis.ClusterNode{{ID: primary}, {ID: replica}}}})
 			return hook.vet(cmd)
 		},
-		"SHARDS": func(hook memberCheck, primary, replica string) error {
-			cmd := redis.NewClusterShardsCmd(ctx, "cluster", "shards")
-			cmd.SetVal([]redis.ClusterShard{
-				{Slots: []redis.SlotRange{{}}, Nodes: []redis.Node{{ID: primary}, {ID: replica}}},
-				{Nodes: []redis.Node{{ID: "without slots"}}},
-			})
-			return hook.vet(cmd)
-		},
 		"a pipeline": func(hook memberCheck, primary, replica string) error {
 			cmd := &pipeline.Command{Cmd: redis.NewCmd(ctx, "cluster", "slots")}
 			cmd.SetVal([]any{[]any{int64(0), int64(0), []any{"h", int64(1), primary}, []any{"h", int64(2), replica}}})

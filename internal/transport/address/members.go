@@ -40,16 +40,13 @@ func (m memberCheck) vet(cmd redis.Cmder) error {
 // locateLoneServer gives the only server of a map the address that was asked, if it lists no host. A server that has met no
 // other does not know its own, and a container may have mapped its port.
 func (m memberCheck) locateLoneServer(cmd redis.Cmder) {
-	switch cmd := cmd.(type) {
-	case *redis.ClusterSlotsCmd:
-		for _, span := range cmd.Val() {
-			if len(span.Nodes) == 1 && strings.HasPrefix(span.Nodes[0].Addr, ":") && len(serverIDs(cmd)) == 1 {
-				span.Nodes[0].Addr = m.addr
-			}
-		}
-	case *redis.ClusterShardsCmd:
-		if all := cmd.Val(); len(all) == 1 && len(all[0].Nodes) == 1 && all[0].Nodes[0].Endpoint == "" {
-			all[0].Nodes[0].Port, all[0].Nodes[0].TLSPort = 0, 0 // go-redis then takes the port that it has asked, like the host
+	slots, ok := cmd.(*redis.ClusterSlotsCmd)
+	if !ok {
+		return
+	}
+	for _, span := range slots.Val() {
+		if len(span.Nodes) == 1 && strings.HasPrefix(span.Nodes[0].Addr, ":") && len(serverIDs(cmd)) == 1 {
+			span.Nodes[0].Addr = m.addr
 		}
 	}
 }
@@ -61,14 +58,6 @@ func serverIDs(cmd redis.Cmder) (ids []string) {
 		for _, span := range cmd.Val() {
 			for _, server := range span.Nodes {
 				ids = append(ids, server.ID)
-			}
-		}
-	case *redis.ClusterShardsCmd:
-		for _, shard := range cmd.Val() {
-			for _, server := range shard.Nodes {
-				if len(shard.Slots) > 0 {
-					ids = append(ids, server.ID)
-				}
 			}
 		}
 	case *pipeline.Command:
