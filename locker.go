@@ -94,8 +94,9 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 // on a goroutine of its own.
 //
 // New fails if there are no clients or over 99, if an option is invalid, or if two clients are the same or
-// have the same address. A nil client is refused too, and so is a Ring of several servers, even in a
-// type that embeds *redis.Ring. Close the Locker before the clients.
+// have the same address. A nil client is refused too. So are a MultiDBClient and a Ring of several servers,
+// which let another server grant a held key. New finds them in a type that embeds them, but not in a named field.
+// Close the Locker before the clients.
 //
 // [settings and limits]: https://github.com/redlock-go/redlock/blob/main/docs/sentinel-cluster.md#through-a-client
 func New(clients []redis.UniversalClient, opts ...Option) (*Locker, error) {

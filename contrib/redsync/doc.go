@@ -91,7 +91,8 @@
 //   - Pipes: no lock is granted over a net.Pipe, which has no buffer, as with the Dial of miniredis. In
 //     testing/synctest, use the clients of package redlocktest.
 //   - Limits: the expiry is 10 ms to 366 days. A name must not be empty or end like a key of redlock's own,
-//     such as ":redlock-fence". A Ring of several servers and an address given twice are refused.
+//     such as ":redlock-fence". A MultiDBClient, a Ring of several servers and an address given twice
+//     are refused.
 //   - Goroutines: all Redsyncs over the same clients share a few, which end ten seconds after the last lock,
 //     or with Close.
 //

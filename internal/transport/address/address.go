@@ -136,28 +136,14 @@ func Tuned(o *redis.Options, nodeTimeout time.Duration) *redis.Options {
 // SettingsOf returns the connection settings of a client, for use in another client.
 func SettingsOf(client *redis.Client) *redis.Options {
 	o := client.Options()
-	settings := &redis.Options{
+	return &redis.Options{
 		Network: o.Network, Addr: o.Addr, Dialer: o.Dialer, TLSConfig: o.TLSConfig, OnConnect: o.OnConnect, DB: o.DB,
-		ClientName: o.ClientName,
-		Username:   o.Username, Password: o.Password, CredentialsProvider: o.CredentialsProvider,
+		ClientName: o.ClientName, AuthEmptyPassword: o.AuthEmptyPassword,
+		Username: o.Username, Password: o.Password, CredentialsProvider: o.CredentialsProvider,
 		CredentialsProviderContext:   o.CredentialsProviderContext,
 		StreamingCredentialsProvider: o.StreamingCredentialsProvider,
 	}
-	copyEmptyLogin(settings, o, "AuthEmptyPassword")
-	return settings
 }
-
-// copyEmptyLogin sets AuthEmptyPassword from a field that the go-redis of go.mod lacks. Without it, the login would be
-// skipped.
-func copyEmptyLogin[T redis.Options | redis.FailoverOptions](to *redis.Options, from *T, field string) {
-	if given := reflect.ValueOf(from).Elem().FieldByName(field); given.IsValid() {
-		reflect.ValueOf(to).Elem().FieldByName("AuthEmptyPassword").Set(given)
-	}
-}
-
-// ringOrWrapper is a *redis.Ring, or a type that embeds one. A Ring moves keys to other servers when one is down, so a
-// rival would find a held key free.
-type ringOrWrapper interface{ Options() *redis.RingOptions }
 
 // Name returns the name of the node at addr. That is addr itself, unless it has a control character or is not UTF-8, as a
 // socket's path or a master_name may. Such an address is quoted, because names appear in logs and as labels of metrics.
@@ -187,9 +173,8 @@ func NamesOf(clients []redis.UniversalClient) ([]string, error) {
 						"each must lead to an independent node", j, i)
 			}
 		}
-		if ring, ok := c.(ringOrWrapper); ok && len(ring.Options().Addrs) > 1 {
-			return nil, fmt.Errorf("redlock: clients[%d]: a Ring of %d servers is not one node; "+
-				"give one client for each server", i, len(ring.Options().Addrs))
+		if err := checkOneNode(c); err != nil {
+			return nil, fmt.Errorf("redlock: clients[%d]: %w", i, err)
 		}
 		names[i] = fmt.Sprintf("node %d", i)
 		single, ok := c.(*redis.Client)

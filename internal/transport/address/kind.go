@@ -43,9 +43,8 @@ func (k kind) read(raw string) (Node, error) {
 		}
 		primary := &redis.Options{
 			Network: "tcp", Addr: sentinelName(o.MasterName, o.SentinelAddrs[0]), TLSConfig: o.TLSConfig,
-			Username: o.Username, Password: o.Password, DB: o.DB, ClientName: o.ClientName,
+			Username: o.Username, Password: o.Password, AuthEmptyPassword: o.AuthEmptyPassword, DB: o.DB, ClientName: o.ClientName,
 		}
-		copyEmptyLogin(primary, o, "AuthEmptyPassword")
 		return Node{Options: primary, sentinel: o}, nil
 	case cluster:
 		return readCluster(raw)

@@ -76,9 +76,8 @@ func (n Node) newSentinelSet() *sentinel.Set {
 	settings := func(addr string) *redis.Options {
 		o := &redis.Options{
 			Addr: addr, Dialer: n.dial, TLSConfig: n.TLSConfig, ClientName: n.ClientName,
-			Username: set.SentinelUsername, Password: set.SentinelPassword,
+			Username: set.SentinelUsername, Password: set.SentinelPassword, AuthEmptyPassword: set.SentinelAuthEmptyPassword,
 		}
-		copyEmptyLogin(o, set, "SentinelAuthEmptyPassword")
 		followPassword(o, n.Secrets.SentinelPassword)
 		return Tuned(o, nodeTimeout)
 	}
