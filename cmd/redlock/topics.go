@@ -103,7 +103,7 @@ enough, or they exit with 69.
 If you know that no held lock was lost, redlock intact ends a pause; see its help. In a test that
 has just started its server, and never in a start script, this line does the same:
 
-    redis-cli INFO replication | redis-cli -x SET redlock-greeting-intact
+    redis-cli INFO replication | redis-cli -e -x SET redlock-greeting-intact
 
 A scheduled job waits only if the pause ends within a quarter of its --min-hold, because a later
 start could repeat the job. So give it a --min-hold of five times --ttl, or more. Otherwise it may

@@ -25,10 +25,12 @@ func IntactCommand(a *cli.App) *cobra.Command {
 		Use:   "intact [CODE...]",
 		Short: "End the pause after a start or failover, by declaring that no held lock was lost",
 		Long: `A node that has just started or failed over has no vote for a ttl, because it may have lost locks.
-If you know that it lacks no lock that is still held, give its code, and it votes within 2s. That
-is true if no client has taken these locks yet on any server, or if the node has kept every key
-and was not in a pause before, or if redlock status lists every lock that is still in use. If you
-are wrong, a lock can get a second holder.
+If you know that it has every lock that is still held, give its code, and it votes within 2s. If
+you are wrong, a lock can get a second holder. Make sure that at least one of these is true:
+
+  - No client has taken these locks yet, on any server.
+  - The node has kept every key, and its previous pause was over by then.
+  - redlock status shows every lock that is in use, with the TTL that its holder expects.
 
 The error of a long pause has the codes. Without codes, this command only lists them. A declaration
 covers one prefix and database, so give the --prefix and the URLs that the paused clients use. It

@@ -15,7 +15,7 @@ If the nodes have just started, run first waits for up to one --ttl. See "redloc
 
 	examples = `  sh:          redlock run --wait 30s deploy -- sh -c './build && ./install'
                redlock run --exit-held 0 --min-hold 5m --max-hold 1h nightly -- ./report.sh --all
-               redlock run --exit-held 0 --min-hold 30s --max-hold 10m sync -- ./sync.sh # each minute
+               redlock run -E 0 --min-hold 30s --ttl 5s --max-hold 10m sync -- ./sync.sh # each minute
                redlock run --wait forever worker -- ./worker       # one works, the others stand by
                redlock run --holders 3 --wait 1h exports -- ./export.sh    # three at a time
                redlock run --shared --wait 1h db -- ./job.sh       # any number, but no writer
