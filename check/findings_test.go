@@ -239,6 +239,10 @@ var findingCases = map[string][]findingCase{
 	},
 	"no-key-permission": {
 		{name: "no SET", spoil: onNode(0, func(f *facts) { f.set, f.renewal, f.release = replied(noRun), errMissing, errMissing }), want: []string{"critical no-key-permission 0"}},
+		{name: "not this database", want: []string{"critical no-key-permission 0"}, spoil: onNode(0, func(f *facts) {
+			f.set = replied("NOPERM No permissions to access database")
+			f.renewal, f.release = f.set, f.set
+		})},
 		{name: "not this key", spoil: onNode(0, func(f *facts) { f.set, f.renewal, f.release = replied(noKey), replied(noKey), replied(noKey) }), want: []string{"warning no-key-permission 0"}},
 		{name: "another refusal", spoil: onNode(0, func(f *facts) {
 			f.set, f.renewal, f.release = replied("OOM command not allowed"), errMissing, errMissing

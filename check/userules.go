@@ -32,6 +32,9 @@ func (s *survey) noKeyPermission(f *facts) remark {
 	if f.sameAnswer() != "" {
 		return remark{}
 	}
+	if wire.DeniesDatabase(f.set) {
+		return critical("no locks can be acquired there: %s", cleanError(f.set))
+	}
 	switch denialIn(f.set) {
 	case commandDenied:
 		return critical("%s (%s): no locks can be acquired there; docs/nodes.md lists the commands that locks need",
@@ -54,7 +57,7 @@ func (f *facts) unfit() error {
 }
 
 func (s *survey) noScriptPermission(f *facts) remark {
-	if f.sameAnswer() != "" || f.isSentinel() {
+	if f.sameAnswer() != "" || f.isSentinel() || wire.DeniesDatabase(f.set) {
 		return remark{}
 	}
 	if why := f.unfit(); why != nil {

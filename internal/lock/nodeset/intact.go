@@ -60,7 +60,7 @@ func (s *Set) readDeclaration(n *Node) <-chan struct{} {
 		s.Guard.Declare(n.Index, reply.Text)
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.open, r.isDenied = nil, wire.DeniesKey(err)
+		r.open, r.isDenied = nil, wire.DeniesKey(err) && !wire.DeniesDatabase(err)
 		close(open)
 	})
 	return open
