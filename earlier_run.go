@@ -16,11 +16,14 @@ import (
 // After a restart, the votes may not show that a call's work is under way or done. This file asks the nodes for such a run,
 // so that the call is refused instead of repeating it. It leaves out calls with Permits, which one run does not refuse.
 
+// nextRunDue is the last part of a hold, in which the next run of the work may be due.
+const nextRunDue = time.Second
+
 // findLostHold returns a refusal if a node has a hold that the other nodes may have lost in a restart, so that they would
 // outvote it. If all nodes are older than the hold, or a quorum of old nodes lacks it, the votes decide, because a single node may
 // keep a hold for too long.
 func (l *Locker) findLostHold(ctx context.Context, q *request) *lease.Failure {
-	if q.minHold == 0 || l.nodes.Len() == 1 {
+	if q.minHold <= nextRunDue || l.nodes.Len() == 1 {
 		return nil
 	}
 	since, r := l.nodes.Now().Add(-q.minHold), q.forGuard()
@@ -37,8 +40,9 @@ func (l *Locker) findLostHold(ctx context.Context, q *request) *lease.Failure {
 	}
 	for i, hold := range keys[0].ByNode {
 		lacksHold := func(key nodeset.Readings) bool { return key.ByNode[i].Token != hold.Token }
-		// In the last second of a hold, the next run may be due. A hold on only some of the keys is that of other work.
-		if wire.IsReleased(hold.Token) && hold.Left > time.Second && !slices.ContainsFunc(keys, lacksHold) {
+		mayHaveLostIt := func(n *nodeset.Node) bool { return n.Index != i && !l.nodes.HasRunSince(n.Index, since) }
+		isOfThisWork := wire.IsReleased(hold.Token) && !slices.ContainsFunc(keys, lacksHold) // other work may share some keys
+		if isOfThisWork && hold.Left > nextRunDue && slices.ContainsFunc(l.nodes.All(), mayHaveLostIt) {
 			return l.refusalBy(hold, q, 0, keys[0]).WithCause(jobretry.ErrHasRun)
 		}
 	}

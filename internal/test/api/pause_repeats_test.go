@@ -208,3 +208,21 @@ func TestASilentNodeLeavesACallWithAHoldTimeForTheVotesOfTheOthers(t *testing.T)
 		require.NoError(t, err)
 	})
 }
+
+// The first node was down during a forced release, and has loaded the outdated hold from its disk.
+func TestTheRestartOfTheOnlyNodeWithAHoldSkipsNoJob(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Nodes[0].Store("report", formerHold(), time.Hour)
+		w.Nodes[0].StartedAgo(time.Minute)
+		w.Nodes[2].Stop()
+		require.ErrorIs(t, callsWithAHold["TryDo"](t.Context(), w.Open(), succeed), redlock.ErrNoQuorum)
+	})
+}
+
+func TestAHoldOfASecondCostsANewLockerNoLook(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Nodes[2].Delay(100 * time.Millisecond)
+		w.Hold(w.OpenNow(), "report", pauseTTL, redlock.MinHold(time.Second))
+		require.Empty(t, w.Nodes[0].Commands(world.InspectScript.SHA+" 1 report"))
+	})
+}

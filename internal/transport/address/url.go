@@ -191,7 +191,7 @@ var nameAndValue = regexp.MustCompile(
 	`^([A-Z]{1,12}|[A-Z]?[a-z]{1,16})([_.-][a-zA-Z]{1,16}|[A-Z][a-z]{1,16}){0,4}=[^=]`)
 
 func (k kind) unknownParameter(p parameter, number int, afterPassword bool, scheme string) error {
-	advice := k.inPlaceOf(p.name, scheme)
+	advice := k.inPlaceOf(p, scheme)
 	if afterPassword || !nameAndValue.MatchString(p.text) {
 		return fmt.Errorf("parameter number %d is unknown, and not shown because it may be a password; %s", number, advice)
 	}
@@ -200,11 +200,15 @@ func (k kind) unknownParameter(p parameter, number int, afterPassword bool, sche
 
 // inPlaceOf says what to write for a parameter of another library. A user who just removed dbindex=2 would lock beside
 // the holders in database 2, and one who removed ssl=true would send the password unencrypted.
-func (k kind) inPlaceOf(name, scheme string) string {
-	has := func(pattern string) bool { return regexp.MustCompile("(?i)" + pattern).MatchString(name) }
+func (k kind) inPlaceOf(p parameter, scheme string) string {
+	has := func(pattern string) bool { return regexp.MustCompile("(?i)" + pattern).MatchString(p.name) }
 	isDatabase := has(`^(redis|default)?.?db|database|^(select|index)$`)
+	isAboutTLS := has(`ssl|tls|secure|cert|verify|^ca.?(file|path)|^scheme$`)
 	switch {
-	case has(`ssl|tls|secure|cert|verify|^ca.?(file|path)|^scheme$`):
+	case isAboutTLS && AsksForTLS(scheme+"://"):
+		return fmt.Sprintf("remove it, and give any certificates with %v, or skip_verify=true to check none", phrase.Certificates)
+	case has(`^(use.?)?(ssl|tls|cluster|sentinel)$`) && strings.HasSuffix(strings.ToLower(p.text), "=false"):
+	case isAboutTLS:
 		return fmt.Sprintf("for TLS, begin the URL with rediss%s:// instead, and give any certificates with %v", k, phrase.Certificates)
 	case has(`user(.?name)?$|pass|pwd|auth`):
 		return "write " + k.login(scheme)
@@ -214,7 +218,7 @@ func (k kind) inPlaceOf(name, scheme string) string {
 		return "write the database as db=NUMBER instead"
 	case has(`prefix|namespace`):
 		return fmt.Sprintf("if it is a prefix for keys, give it with %v instead", phrase.KeyPrefix)
-	case has(`master|sentinel|service|cluster|^(addr|host)(s?$|\[)`) && scheme != "unix":
+	case has(`master|sentinel|service|cluster|^(addr|host)(s?$|\[)`) && scheme != "unix" && !has(`timeout`):
 		return fmt.Sprintf("write a Sentinel set as %[1]s+sentinel://host:26379?master_name=NAME&addr=host2:26379, "+
 			"a Cluster as %[1]s+cluster://host:port?addr=host2:port, or one server as %[1]s://host:port, "+
 			"and keep the login and the database", scheme)

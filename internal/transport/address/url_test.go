@@ -95,7 +95,9 @@ func TestAdviceOnAParameterOfAnotherLibraryKeepsItsMeaning(t *testing.T) {
 		"rediss://user:password@": `rediss://h?password=p rediss://h?auth=p rediss://h?auth[]=p rediss://h?user=u`,
 		"unix://user:password@":   `unix:///s?password=p`,
 		"keep any database":       `redis+sentinel://h,i/2?master_name=m`,
-		"remove it, unless":       `redis://h?readBufferSize=1 redis://h?useReplicas=true redis://h?port=1`,
+		"remove it, unless": `redis://h?readBufferSize=1 redis://h?useReplicas=true redis://h?port=1
+			redis://h?ssl=false redis://h?cluster=False redis+sentinel://h?master_name=m&sentinel_timeout=3`,
+		"remove it, and give": `rediss://h?ssl_cert_reqs=none rediss+cluster://h?ssl=true`,
 	} {
 		for raw := range strings.FieldsSeq(urls) {
 			_, err := Parse([]string{raw}, time.Second)

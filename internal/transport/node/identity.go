@@ -170,8 +170,9 @@ func (c *conn) meetAgain(id wire.Identity, asked clock.Instant) {
 	n, runID, promotion := c.node, id.Run(), wire.PromotionOf(id.Replication.Text)
 	if first := &c.greeting; isLoading(&first.Identity) && !first.Identity.IsReplica() && first.Promotion.ID == "" && promotion != "" && !c.known.Load() {
 		c.greeting.Promotion.ID = promotion // it comes with a snapshot, so the start dates it, and a new dial would delay restores
-		greeter := n.greeter()
-		n.promotions.Postpone(greeter.Promoted(&id, n.Clock()))
+		if greeter := n.greeter(); !n.Trusted {
+			n.promotions.Postpone(greeter.Promoted(&id, n.Clock()))
+		}
 	}
 	switch {
 	case c.left != nil:

@@ -34,7 +34,8 @@ you are wrong, a lock can get a second holder. Make sure that at least one of th
 
 The error of a long pause has the codes. Without codes, this command only lists them. A declaration
 covers one prefix and database, so give the --prefix and the URLs that the paused clients use. It
-ends with the node's next start or promotion.
+ends with the node's next start or promotion. Clients that have seen their address move to an older
+server, as in a rollback, ignore it.
 
 Exit status: 0 if each code is stored; 1 if no node has one of them; 69 if a node has not stored
 its code, or for a list if no majority has answered.`,
