@@ -64,7 +64,9 @@ func (l *Locker) announcePause(r guard.Request, left time.Duration) {
 }
 
 func (l *Locker) isAfterFailover(r guard.Request) bool {
-	return slices.ContainsFunc(l.nodes.All(), func(n *nodeset.Node) bool { return l.nodes.Guard.IsSettling(n.Index, r, l.nodes.Now()) })
+	return slices.ContainsFunc(l.nodes.All(), func(n *nodeset.Node) bool {
+		return l.nodes.Guard.Judge(n.Index, r, l.nodes.Now()).Reason == guard.Settling
+	})
 }
 
 // longPause is what must remain of a pause for a declaration to be offered. A shorter pause is not worth its risk, and a

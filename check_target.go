@@ -6,6 +6,7 @@ import (
 
 	"github.com/redlock-go/redlock/check"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/transport/node"
@@ -52,7 +53,7 @@ func (t checkTarget) await(ctx context.Context, answered <-chan check.Answer) ch
 	return check.Answer{Err: t.node.LookUps.Explain(wire.NoAnswerWithin(t.node.Timeout)), Heard: t.set.Now()}
 }
 
-func (t checkTarget) Connect(ctx context.Context, n int) (infos []string, connect, subscribe error) {
+func (t checkTarget) Connect(ctx context.Context, n int) (runIDs []string, connect, subscribe error) {
 	return t.node.Listener.Sample(ctx, n)
 }
 
@@ -84,8 +85,10 @@ func (t checkTarget) Suspicions() check.Suspicions {
 	if why := t.node.Unguarded(); why != nil {
 		s.Unguarded = why.Error()
 	}
-	if why := t.set.Guard.BarredInPart(t.node.Index); why != nil {
-		s.Barred, s.Denied = why.Error(), t.set.Guard.Denial(t.node.Index) != nil
+	if why := t.set.Guard.Denial(t.node.Index); why != nil {
+		s.Barred, s.Denied = why.Error(), true
+	} else if standing := t.set.Guard.Judge(t.node.Index, guard.Request{AnyKey: true}, now); standing.Reason == guard.Evicting {
+		s.Barred = standing.Err().Error()
 	}
 	if id.Runs > 1 {
 		s.Restarted = max(0, now.Ago(id.Started))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/lock/round"
@@ -212,14 +213,14 @@ func (l *Locker) requestError(q *request, f *lease.Failure) *QuorumError {
 		e.advice = l.adviceOnPause(q.forGuard(), e.lasts)
 	}
 	for i, n := range e.Nodes {
-		_, wasYoung := errors.AsType[nodeset.WithheldError](n.Err)
-		withheld := l.nodes.Guard.Withheld(i, q.forGuard(), now)
-		prolongsPause := e.lasts > 0 && withheld != nil && !wasYoung && l.isOutdated(n.Err, i)
-		if refusal := l.nodes.Node(i).Stats().Refusing; withheld != nil && refusal != nil { // the refusal may outlast the pause
-			withheld = fmt.Errorf("%w, and it has refused the latest locks: %w", withheld, refusal)
-		}
-		if wasYoung || prolongsPause {
-			e.Nodes[i].Err = nodeset.WithheldError{Reason: cmp.Or(withheld, errWasWithheld)}
+		_, wasYoung := errors.AsType[guard.WithheldError](n.Err)
+		standing := l.nodes.Guard.Judge(i, q.forGuard(), now)
+		if wasYoung || e.lasts > 0 && standing.IsWithheld() && l.isOutdated(n.Err, i) {
+			why := cmp.Or[error](standing.Err(), guard.WithheldError{Reason: errWasWithheld})
+			if refusal := l.nodes.Node(i).Stats().Refusing; refusal != nil && standing.IsWithheld() { // it may outlast the pause
+				why = guard.WithheldError{Reason: fmt.Errorf("%w, and it has refused the latest locks: %w", why, refusal)}
+			}
+			e.Nodes[i].Err = why
 		}
 		if l.cfg.isAdapter && n.Err != nil {
 			e.Nodes[i].Err = inAdapterWords(e.Nodes[i].Err)

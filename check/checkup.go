@@ -53,7 +53,7 @@ type connector interface {
 	// Connect opens n connections and one subscription, and closes them again. It returns the replies
 	// to INFO server that came in time, the reason if no connection can be made, and otherwise the error
 	// if the subscription was refused.
-	Connect(ctx context.Context, n int) (infos []string, connect, subscribe error)
+	Connect(ctx context.Context, n int) (runIDs []string, connect, subscribe error)
 }
 
 // clustered is a Node that may consist of several servers.
@@ -335,10 +335,10 @@ func (c *checkup) connect() error {
 	if !ok || c.isCrowded(newConnections+1) {
 		return nil
 	}
-	infos, connect, subscribe := n.Connect(c.ctx, newConnections)
+	runIDs, connect, subscribe := n.Connect(c.ctx, newConnections)
 	ids := map[string]bool{c.run(): true}
-	for _, text := range infos {
-		ids[wire.RunOf(text)] = true
+	for _, id := range runIDs {
+		ids[id] = true
 	}
 	delete(ids, "")
 	c.servers, c.newConnection, c.subscribe = len(ids), connect, subscribe

@@ -80,7 +80,7 @@ func factsOf(text string, config map[string]string) facts {
 	f := facts{seen: Suspicions{Restarted: -1, RanAhead: -1}}
 	f.redisVersion, f.edition = info("redis_version"), info("memurai_edition")
 	f.cluster = info("cluster_enabled") == "1" || info("redis_mode") == "cluster" || info("server_mode") == "cluster"
-	f.loading, f.wasPromoted = info("loading") == "1", wire.PromotionOf(text) != ""
+	f.loading, f.wasPromoted = info("loading") == "1", new(wire.ReadInfo(text)).Promotion() != ""
 	f.pausesFsync = config[noFsyncOnRewrite] == "yes"
 	f.product, f.Version = versionOf(info)
 	f.RunID = cmp.Or(wire.RunName(info("run_id"), ""), unknown)

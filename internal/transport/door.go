@@ -65,9 +65,9 @@ type Listener interface {
 	Polling() error           // why the latest waiters could not be woken, or nil
 	Running() <-chan struct{} // the channel is open only while the subscription's goroutine runs
 
-	// Sample tries the node as new clients would. It returns the INFO of up to n new connections, the reason if none
+	// Sample tries the node as new clients would. It returns the run_ids behind up to n new connections, the reason if none
 	// can be made, and any other error in subscribing.
-	Sample(ctx context.Context, n int) (infos []string, connect, subscribe error)
+	Sample(ctx context.Context, n int) (runIDs []string, connect, subscribe error)
 }
 
 // Sentinels reports on the Sentinels of a node that was given as a Sentinel URL.

@@ -1,6 +1,13 @@
 package wire
 
-import "strings"
+import (
+	"cmp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+)
 
 // These are three commands, because INFO takes only one section before Redis 7.
 var (
@@ -15,52 +22,169 @@ var (
 	InfoPlain   = []any{"info"}            // miniredis panics if it is closed meanwhile
 )
 
-// Identity is what a server has said about itself.
+// Identity is what a server has said about itself. What it was not asked, or does not tell, is zero unless noted.
 type Identity struct {
-	Server, Persistence Value
-	Replication         Value // may have other sections too
+	Err   error  // its refusal of INFO server, or an error for another section that may pass
+	RunID string // see [RunName]
+	Mode  ServerMode
+
+	Uptime          int64         // in seconds, as it has told it
+	Fraction        time.Duration // how much of the present second is over on its clock
+	AtLeast, AtMost time.Duration // its age
+	Early           time.Duration // in the second in which it has started, the rest of that second
+
+	Loading bool    // it is loading its data, and takes no commands
+	Loaded  bool    // it may have loaded data, and so have taken no commands for a part of its age; true unless it says otherwise
+	Service Service // of a Cluster's youngest primary, if the Cluster poses as this server
+
+	Role       Role
+	History    string        // the master_replid, which each start and each promotion draws anew
+	WasReplica bool          // it has had another history before; a primary that has loaded a snapshot can look the same
+	HasReplica bool          // a replica is online
+	Promoted   clock.Instant // since when it is the primary, at the latest, if it was promoted; INFO does not tell that
 }
 
-// Section returns the reply for a section of INFO.
-func (id *Identity) Section(name string) Value {
-	switch name {
-	case "persistence":
-		return id.Persistence
-	case "replication":
-		return id.Replication
+// ServerMode is the kind of a server.
+type ServerMode uint8
+
+// These are the modes.
+const (
+	Standalone ServerMode = iota
+	ClusterMode
+	SentinelMode
+)
+
+// Role is a server's part in replication.
+type Role uint8
+
+// These are the roles.
+const (
+	Untold Role = iota
+	Primary
+	Replica
+)
+
+// Service is what a primary of a Cluster has done with a command that has a key. It refuses keys for a moment after its start.
+type Service uint8
+
+// These are the results of that trial.
+const (
+	Untried Service = iota
+	ServesKeys
+	ServesReads  // it refuses writes, or was not tried with one
+	HidesService // it refuses the command for good, as for an ACL, before it could say whether it serves keys
+	RefusesKeys
+)
+
+// Oldest is the greatest age of a server. It is longer than any window of the restart guard, which is up to a year and its drift.
+const Oldest = 4 * 366 * 24 * time.Hour
+
+// ReadIdentity reads the replies for three sections of INFO. Each may have other sections too, or be zero if it was not asked for.
+func ReadIdentity(server, persistence, replication Value) Identity {
+	id := Identity{Err: server.Err(), Loaded: true}
+	for _, reply := range [...]Value{persistence, replication} {
+		if err := reply.Err(); err != nil && !IsLasting(err) {
+			id.Err = cmp.Or(id.Doubt(), err)
+		}
 	}
-	return id.Server
+	id.readServer(server.Text)
+	id.readPersistence(persistence.Text)
+	id.readReplication(replication.Text)
+	return id
+}
+
+// ReadInfo reads one reply to INFO that has all three sections.
+func ReadInfo(info string) Identity {
+	reply := Value{Kind: Text, Text: info}
+	return ReadIdentity(reply, reply, reply)
+}
+
+// readServer finds the bounds of the server's age. The uptime is the difference of two times of day in whole seconds, so the age
+// may be a second more or less. From Redis 7 on the server also tells its time in µs, at most a tenth of a second old. This
+// narrows the range from 2 s to 1.1 s.
+func (id *Identity) readServer(info string) {
+	id.RunID = RunOf(info)
+	switch { // the field is redis_mode, or server_mode in Valkey
+	case strings.Contains(info, "_mode:cluster"):
+		id.Mode = ClusterMode
+	case strings.Contains(info, "_mode:sentinel"):
+		id.Mode = SentinelMode
+	}
+	id.Uptime = min(InfoNumber(info, "uptime_in_seconds"), int64(Oldest/time.Second))
+	uptime := time.Duration(id.Uptime+ExtraUptime(info)) * time.Second
+	id.AtLeast, id.AtMost = max(0, uptime-time.Second), uptime+time.Second
+	if micros := InfoNumber(info, "server_time_usec"); micros > 0 {
+		id.Fraction = time.Duration(micros%1e6) * time.Microsecond
+		id.AtLeast, id.AtMost = max(0, uptime-time.Second+id.Fraction), uptime+id.Fraction+100*time.Millisecond
+		id.Early = max(0, time.Second-uptime-id.Fraction)
+	}
+}
+
+func (id *Identity) readPersistence(info string) {
+	id.Loading = InfoField(info, "loading") == "1"
+	if expired := InfoField(info, "rdb_last_load_keys_expired"); expired == "0" { // servers before Redis 7 do not tell it
+		id.Loaded = InfoNumber(info, "rdb_last_load_keys_loaded") > 0 || InfoNumber(info, "aof_enabled") > 0
+	}
+}
+
+func (id *Identity) readReplication(info string) {
+	id.Role = RoleOf(info)
+	if history := InfoField(info, "master_replid"); strings.Trim(history, "0") != "" {
+		id.History = strings.Clone(history)
+	}
+	id.WasReplica = strings.Trim(InfoField(info, "master_replid2"), "0") != ""
+	id.HasReplica = strings.Contains(info, ",state=online")
+}
+
+// RoleOf returns the role in a reply to INFO.
+func RoleOf(info string) Role {
+	switch InfoField(info, "role") {
+	case "":
+		return Untold
+	case "slave":
+		return Replica
+	}
+	return Primary
+}
+
+// InfoNumber returns a field of INFO, or 0 if that is missing, negative or not a number.
+func InfoNumber(info, name string) int64 {
+	value := InfoField(info, name)
+	if value == "" { // ParseInt would allocate an error, and an opaque client brings a reply with each acquire
+		return 0
+	}
+	if number, err := strconv.ParseInt(value, 10, 64); err == nil {
+		return max(0, number)
+	}
+	return 0
 }
 
 // Doubt returns an error with which the server has answered, unless it will always answer so.
 func (id *Identity) Doubt() error {
-	for _, reply := range []Value{id.Server, id.Persistence, id.Replication} {
-		if err := reply.Err(); err != nil && !IsLasting(err) {
-			return err
-		}
+	if id.Err == nil || IsLasting(id.Err) {
+		return nil
 	}
-	return nil
+	return id.Err
 }
 
 // IsMiniredis reports whether the server has refused INFO server in the words of miniredis.
 func (id *Identity) IsMiniredis() bool {
-	return strings.HasSuffix(id.Server.Text, "section (server) is not supported")
+	return id.Err != nil && strings.HasSuffix(id.Err.Error(), "section (server) is not supported")
 }
 
-// IsReplica reports whether the server has said that it is a replica.
-func (id *Identity) IsReplica() bool { return IsReplicasInfo(id.Replication.Text) }
+// Code returns the first eight digits of the server's history, by which an operator declares it intact, or "" if there are none.
+func (id *Identity) Code() string {
+	const digits = 8
+	if len(id.History) < digits {
+		return ""
+	}
+	return id.History[:digits]
+}
 
-// InClusterMode looks for the field redis_mode, or server_mode in Valkey.
-func (id *Identity) InClusterMode() bool { return strings.Contains(id.Server.Text, "_mode:cluster") }
-
-// IsSentinel reports whether the server is a Sentinel.
-func (id *Identity) IsSentinel() bool { return strings.Contains(id.Server.Text, "_mode:sentinel") }
-
-// Run returns the [RunName] that the server has told.
-func (id *Identity) Run() string { return RunOf(id.Server.Text) }
-
-// Role returns the role that the server has told, or "".
-func (id *Identity) Role() string { return InfoField(id.Replication.Text, "role") }
-
-// IsReplicasInfo reports whether a reply to INFO comes from a replica.
-func IsReplicasInfo(info string) bool { return InfoField(info, "role") == "slave" }
+// Promotion returns the history of a primary that was a replica, and otherwise "".
+func (id *Identity) Promotion() string {
+	if id.Role != Primary || !id.WasReplica {
+		return ""
+	}
+	return id.History
+}

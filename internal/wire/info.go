@@ -45,31 +45,12 @@ func RunOf(info string) string {
 	return RunName(InfoField(info, "run_id"), InfoField(info, "process_id"))
 }
 
-// IntactKey follows the prefix in the key under which an operator declares that a node lacks no lock that is still held. The
-// declaration counts if its value contains the node's [CodeOf]. The ACL pattern for [GreetingKey] covers it.
+// IntactKey follows the prefix in the key under which an operator declares that a node has every lock that is still held. The
+// declaration counts if its value contains the node's [Identity.Code]. The ACL pattern for [GreetingKey] covers it.
 const IntactKey = GreetingKey + "-intact"
-
-// CodeOf returns the first eight digits of the master_replid in a reply to INFO, which each start and each promotion draws anew.
-// It returns "" if there are none, or only zeros.
-func CodeOf(info string) string {
-	const digits = 8
-	if id := InfoField(info, "master_replid"); len(id) >= digits && strings.Trim(id[:digits], "0") != "" {
-		return id[:digits]
-	}
-	return ""
-}
 
 // FailoverKey follows the prefix in the key with the record of a server's promotion. In a Cluster, a number may follow.
 const FailoverKey = GreetingKey + "-failover"
-
-// PromotionOf returns the master_replid in a reply to INFO if that comes from a primary that was a replica, and otherwise "".
-// A primary that has loaded a snapshot can look the same.
-func PromotionOf(info string) string {
-	if InfoField(info, "role") != "master" || strings.Trim(InfoField(info, "master_replid2"), "0") == "" {
-		return ""
-	}
-	return strings.Clone(InfoField(info, "master_replid"))
-}
 
 // RunName names one run of one server, or is "" without a run_id. That alone would not do, because servers without
 // a source of random numbers, as Redis 5 for Windows, draw it from a few thousand values. ElastiCache Serverless

@@ -217,11 +217,12 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		"FENCEFULL the next number of key 1 of 1 (sorted) would be 2^53": "redlock-fence",
 		"MISCONF Errors writing to the AOF file":                         "its disk",
 		"BUSY Redis is busy running a script.":                           "blocks the node",
-		"redis: nil":                                                     "master name",
-		"OOM command not allowed":                                        "do not flush",
-		"LOADING Redis is loading the dataset in memory":                 "still loading",
-		"max number of clients reached":                                  "leaked connections",
-		"DENIED Redis is running in protected mode":                      "protected mode:",
+		"NOPERM No permissions to access database":                       "db=0,2",
+		"redis: nil":              "master name",
+		"OOM command not allowed": "do not flush",
+		"LOADING Redis is loading the dataset in memory": "still loading",
+		"max number of clients reached":                  "leaked connections",
+		"DENIED Redis is running in protected mode":      "protected mode:",
 	} {
 		for _, err := range []error{
 			Error(reply), Error("ERR " + reply), &Unreached{Error(reply)}, fmt.Errorf("exec: %w", Error(reply)),
@@ -240,7 +241,7 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		}
 		require.Equal(t, errors.New(reply), Explain(errors.New(reply)), "not said by a node")
 	}
-	require.Len(t, advice, 22, "the table above has them all")
+	require.Len(t, advice, 23, "the table above has them all")
 }
 
 func TestExplainLeavesOtherErrorsAsTheyAre(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/bench/internal/settings"
 	"github.com/redlock-go/redlock/bench/internal/units"
-	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -73,7 +73,7 @@ func explainPause(err error, nodes []redlock.NodeStats, s settings.Settings) err
 	}
 	var young wire.Faults
 	for _, n := range failed.Nodes {
-		if _, isYoung := errors.AsType[nodeset.WithheldError](n.Err); isYoung {
+		if _, isYoung := errors.AsType[guard.WithheldError](n.Err); isYoung {
 			young = append(young, wire.Fault{Node: n.Node, Err: n.Err})
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/lock/round"
@@ -133,7 +134,7 @@ func (t *Attempt) afterRefusal(ctx context.Context, f *lease.Failure) (final *le
 // It reports whether it has changed the gate.
 func (t *Attempt) passToVoter(f *lease.Failure) bool {
 	nodes := t.advisers.Nodes
-	if _, withheld := f.Reasons[t.via.Gate].(nodeset.WithheldError); !withheld {
+	if _, withheld := f.Reasons[t.via.Gate].(guard.WithheldError); !withheld {
 		return false
 	}
 	now := nodes.Now()

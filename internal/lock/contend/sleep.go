@@ -259,7 +259,7 @@ func (w *Waiter) report(failure *lease.Failure) {
 func (w *Waiter) outage() *lease.Failure {
 	nodes, f := w.advisers.Nodes, &lease.Failure{Op: lease.OpAcquire, TTL: w.request.TTL}
 	for i, n := range nodes.All() {
-		err := cmp.Or(n.Health(), nodes.Guard.Barred(i, w.request.Request), nodes.Guard.Withheld(i, w.request.Request, nodes.Now()))
+		err := cmp.Or(n.Health(), nodes.Guard.Judge(i, w.request.Request, nodes.Now()).Err())
 		if err != nil {
 			f.Tally.Failed++
 		}

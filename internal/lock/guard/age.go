@@ -2,10 +2,10 @@ package guard
 
 import (
 	"math"
-	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 const (
@@ -31,6 +31,7 @@ type Settings struct {
 type Request struct {
 	TTL, MinHold time.Duration
 	Key          string // any key of the lock, without the Prefix; "" stands for all keys
+	AnyKey       bool   // in place of Key: the danger of eviction on any one primary of a Cluster counts
 }
 
 // Identity is what is known of a node and of its present run. A server tells its uptime in whole seconds, so its start
@@ -67,11 +68,11 @@ type Identity struct {
 	former   string        // the codes of the latest runs before this one
 	drawn    clock.Instant // when the server got its code, by a start or a promotion, at the latest
 	loading  bool
-	early    time.Duration // see Info
+	early    time.Duration // see wire.Identity
 	earliest clock.Instant // the earliest instant at which it can have started
 	met      clock.Instant // when it first told this run_id
 	ready    clock.Instant // since when it takes commands, at the latest
-	promoted clock.Instant // see Info
+	promoted clock.Instant // see wire.Identity
 }
 
 // RunID returns the latest run_id, or "" if the node has never told one.
@@ -82,7 +83,7 @@ func (n *Identity) HasChanged() bool { return n.Runs > 1 || n.promoted != (clock
 
 // told returns the identity after a reply to INFO that was asked for at sent. The former run is
 // known to have lived at heard.
-func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
+func (n Identity) told(s wire.Identity, heard, sent, now clock.Instant) Identity {
 	if n.Runs > 0 { // a record is rounded up, for the sake of new Lockers that wait together
 		s.Promoted = clock.Earlier(s.Promoted, now)
 	}
@@ -100,23 +101,24 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 		n.Exposed = n.earliest.Add(Grace)
 		// Holders count from the end of loading, and INFO does not tell when that was. Nor does it tell for how long a
 		// readiness probe has hidden the server from them, as it has from a Locker that knew the former run.
-		if s.Loaded || n.Runs > 1 {
+		// In a Cluster, other primaries than the youngest may have loaded data.
+		if s.Service != wire.Untried || s.Loaded || n.Runs > 1 {
 			n.ready = now
 		}
-		n.ready, n.promoted = n.ready.Add(s.rejoinTime()), s.Promoted
+		n.ready, n.promoted = n.ready.Add(rejoinTime(&s)), s.Promoted
 		if s.AtMost > Grace { // we did not see it come back
 			n.RestoreBy = n.earliest.Add(Grace)
 		}
 	}
-	if s.Code != "" && s.Code != n.code {
-		n.code, n.declared = strings.Clone(s.Code), false
+	if code := s.Code(); code != "" && code != n.code {
+		n.code, n.declared = code, false
 		n.promoted = clock.Later(n.promoted, s.Promoted) // a primary keeps its run if it is demoted and promoted again
 	}
-	if s.Code != "" {
+	if s.History != "" {
 		n.drawn = clock.Later(n.Booted, s.Promoted)
 	}
 	if n.loading {
-		n.loading, n.ready = s.Loading, now.Add(s.rejoinTime())
+		n.loading, n.ready = s.Loading, now.Add(rejoinTime(&s))
 	}
 	if n.loading { // no client can have found it ready before this question was sent
 		n.RestoreBy, n.Exposed = sent.Add(Grace), sent.Add(Grace)

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 func TestTimeToRestoreCountsFromTheEarliestPossibleStart(t *testing.T) {
@@ -12,7 +14,7 @@ func TestTimeToRestoreCountsFromTheEarliestPossibleStart(t *testing.T) {
 		g, now := newGuard(1, after(0)), after(10*time.Second)
 		g.Met(0, old("a"), after(0), after(0))
 		g.Heard(0, after(heard))
-		g.Met(0, Info{RunID: "b", AtLeast: 3 * time.Second, AtMost: 5 * time.Second}, now, now)
+		g.Met(0, wire.Identity{RunID: "b", AtLeast: 3 * time.Second, AtMost: 5 * time.Second}, now, now)
 		require.Equal(t, after(earliest+Grace), g.Identity(0).RestoreBy)
 	}
 }
@@ -21,8 +23,8 @@ func TestTimeToRestoreCountsFromTheEarliestPossibleStart(t *testing.T) {
 func TestTimeToRestoreCountsFromTheLastQuestionThatFoundTheNodeLoading(t *testing.T) {
 	g, sent, received := newGuard(1, after(0)), after(10*time.Second), after(10*time.Second+300*time.Millisecond)
 	g.Met(0, old("a"), after(0), after(0))
-	g.Met(0, Info{RunID: "b", AtMost: time.Second, Loading: true, Loaded: true}, sent, received)
-	g.Met(0, Info{RunID: "b", AtMost: 2 * time.Second, Loaded: true}, after(11*time.Second), after(11*time.Second))
+	g.Met(0, wire.Identity{RunID: "b", AtMost: time.Second, Loading: true, Loaded: true}, sent, received)
+	g.Met(0, wire.Identity{RunID: "b", AtMost: 2 * time.Second, Loaded: true}, after(11*time.Second), after(11*time.Second))
 	require.Equal(t, sent.Add(Grace), g.Identity(0).RestoreBy)
 	require.Equal(t, sent.Add(Grace), g.Identity(0).Exposed)
 }
@@ -33,7 +35,7 @@ func TestNodeGetsNoEarlyVoteWhileAHolderMayStillLackItsKey(t *testing.T) {
 	for name, happens := range map[string]func(g *Guard){
 		"with GuardBrief, the node is still loading": func(g *Guard) {
 			g.Brief = true
-			g.Met(0, Info{RunID: "a", Loading: true, Loaded: true}, start, start)
+			g.Met(0, wire.Identity{RunID: "a", Loading: true, Loaded: true}, start, start)
 		},
 		"two nodes restart while the third fails over": func(g *Guard) {
 			g.Met(2, old("c"), start, start)
@@ -44,14 +46,14 @@ func TestNodeGetsNoEarlyVoteWhileAHolderMayStillLackItsKey(t *testing.T) {
 		"an old server takes over from one that has just answered INFO": func(g *Guard) {
 			g.Met(0, old("a"), start, start)
 			g.Met(0, old("a"), later, later)
-			g.Met(0, Info{RunID: "a2", AtLeast: 5 * time.Second, AtMost: 6 * time.Second}, later, later)
-			g.Met(1, Info{RunID: "b", AtLeast: 5 * time.Second, AtMost: 6 * time.Second}, later, later)
-			g.Met(2, Info{RunID: "c", AtLeast: 5 * time.Second, AtMost: 6 * time.Second}, later, later)
+			g.Met(0, wire.Identity{RunID: "a2", AtLeast: 5 * time.Second, AtMost: 6 * time.Second}, later, later)
+			g.Met(1, wire.Identity{RunID: "b", AtLeast: 5 * time.Second, AtMost: 6 * time.Second}, later, later)
+			g.Met(2, wire.Identity{RunID: "c", AtLeast: 5 * time.Second, AtMost: 6 * time.Second}, later, later)
 		},
 	} {
 		g := newGuard(3, start)
 		happens(g)
-		require.Error(t, g.Withheld(0, Request{TTL: time.Hour}, after(time.Minute)), name)
+		require.Error(t, g.Judge(0, Request{TTL: time.Hour}, after(time.Minute)).Err(), name)
 	}
 }
 
@@ -65,19 +67,19 @@ func TestOnlyTheBriefGuardHasABriefPause(t *testing.T) {
 	} {
 		g := newGuard(3, now)
 		g.Brief = c.isBrief
-		g.Met(0, Info{RunID: "a", Loading: c.isLoading}, now, now)
+		g.Met(0, wire.Identity{RunID: "a", Loading: c.isLoading}, now, now)
 		require.Equal(t, c.waits, !g.Opens(r, later).Over(later), "%+v", c)
 	}
 }
 
 func TestANodeHasAnElderUnlessAllOthersAreKnownToBeAsYoung(t *testing.T) {
 	for name, c := range map[string]struct {
-		other    *Info
+		other    *wire.Identity
 		hasElder bool
 	}{
 		"old":           {new(old("b")), true},
 		"not met":       {nil, true},
-		"hides its age": {new(Info), true},
+		"hides its age": {new(wire.Identity), true},
 		"as young":      {new(young("b")), false},
 	} {
 		g, now := newGuard(2, after(0)), after(0)

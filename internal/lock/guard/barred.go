@@ -1,26 +1,13 @@
 package guard
 
-import (
-	"cmp"
+import "github.com/redlock-go/redlock/internal/transport/eviction"
 
-	"github.com/redlock-go/redlock/internal/transport/eviction"
-)
-
-// Barred returns why a node has no vote on an acquire until its operator acts, or nil. Renewals and releases go on.
-func (g *Guard) Barred(node int, r Request) error {
-	if g.Off {
-		return nil
-	}
-	// A node that has told its run_id before is still asked, because the INFO that goes with the acquire may be answered again.
-	if why := g.Denial(node); why != nil && g.Identity(node).Runs == 0 {
-		return why
+// danger returns why a node may soon evict the key of r, or nil.
+func (g *Guard) danger(node int, r Request) error {
+	if r.AnyKey {
+		return g.memory[node].AnyDanger()
 	}
 	return g.memory[node].Danger(g.Prefix, r.Key)
-}
-
-// BarredInPart is Barred for the keys of any one primary of a Cluster.
-func (g *Guard) BarredInPart(node int) error {
-	return cmp.Or(g.Denial(node), g.memory[node].AnyDanger())
 }
 
 // SetDenial records that the node refuses a command without which its restarts would go unnoticed. A nil why ends that.

@@ -20,8 +20,10 @@ const (
 )
 
 // rejoinTime returns for how long the server may refuse keys once it has loaded its data.
-func (s Info) rejoinTime() time.Duration {
-	if s.ClusterDown || s.MayRejoin {
+func rejoinTime(s *wire.Identity) time.Duration {
+	isUnproved := s.Service == wire.ServesReads || s.Service == wire.HidesService && s.Loaded ||
+		s.Service == wire.Untried && s.Mode == wire.ClusterMode
+	if s.Service == wire.RefusesKeys || isUnproved && s.AtLeast < longestLoad+rejoinDelay {
 		return rejoinDelay
 	}
 	return 0
@@ -37,14 +39,14 @@ func (s Info) rejoinTime() time.Duration {
 //   - A rival that finds the primary refusing keys waits for rejoinDelay plus Grace. If the primary serves keys, as a wrapped
 //     client usually finds, rejoinDelay is over, and the rival waits for Grace. A primary that is still loading has no vote.
 //   - A rival that cannot tell, because it has a non-Cluster URL or may not access the key that the greeting tries, waits for
-//     rejoinDelay plus Grace (Info.MayRejoin). So does a rival that finds the primary serving only reads.
+//     rejoinDelay plus Grace ([rejoinTime]). So does a rival that finds the primary serving only reads.
 //
 // A rival whose TTL is shorter than the load votes as soon as the primary serves keys, because the primary has run for that
 // TTL. So a holder that gets the extra time must stop if it finds another token (n.Contested).
 //
 // A rival tests only the primary that looks youngest to it. If a different primary has loaded data, the rival's Grace can end
 // as soon as that primary serves keys. So unless load.IsEvident rules this out, holders must have stopped by then.
-func (s *Settings) allowForRejoin(n *Identity, info Info, sent clock.Instant, load *slotdate.Load) {
+func (s *Settings) allowForRejoin(n *Identity, info wire.Identity, sent clock.Instant, load *slotdate.Load) {
 	loaded := sent.Add(-info.AtMost)
 	if load != nil {
 		n.Exposed = clock.Earlier(n.Exposed, load.EndedAfter.Add(Grace))
@@ -53,7 +55,7 @@ func (s *Settings) allowForRejoin(n *Identity, info Info, sent clock.Instant, lo
 			n.Contested = true
 		}
 	}
-	if info.ClusterDown {
+	if info.Service == wire.RefusesKeys {
 		votes := loaded.Add(rejoinDelay + Grace - 2*s.Allowance(rejoinDelay))
 		n.Exposed, n.RestoreBy = clock.Later(n.Exposed, votes), clock.Later(n.RestoreBy, votes)
 	}
@@ -65,7 +67,7 @@ func (n *Identity) isCluster() bool { return strings.Contains(n.runID, wire.Prim
 
 // endsFirstContact reports whether s differs from a Cluster's first INFO only by primaries that were running then, but answered
 // too late. That changes the Cluster's combined run_id without a failover, so the uptime still gives the node's age.
-func (n *Identity) endsFirstContact(s Info, now clock.Instant) bool {
+func (n *Identity) endsFirstContact(s wire.Identity, now clock.Instant) bool {
 	return n.Runs == 1 && wire.Completes(n.runID, s.RunID) && now.Add(-s.AtLeast).Since(n.met) <= 0
 }
 

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 func TestGraceOfAClusterBeginsWhenItsYoungestPrimaryServesKeys(t *testing.T) {
@@ -21,8 +23,8 @@ func TestGraceOfAClusterBeginsWhenItsYoungestPrimaryServesKeys(t *testing.T) {
 		empty + "rdb_last_load_keys_loaded:7\nserver_mode:cluster":   rejoinDelay + Grace, // Valkey behind a plain URL
 	} {
 		g := briefGuard(after(0))
-		g.Met(0, ParseInfo("run_id:a=1\n"+info), after(0), after(0))
-		require.Equal(t, wait, g.VotesIn(0, Request{TTL: time.Minute}, after(0)), info)
+		g.Met(0, identityOf("run_id:a=1\n"+info), after(0), after(0))
+		require.Equal(t, wait, g.Judge(0, Request{TTL: time.Minute}, after(0)).Left, info)
 	}
 }
 
@@ -37,7 +39,7 @@ func TestOnlyTheFirstRunOfAListedPrimaryIsNoChangeOfItsCluster(t *testing.T) {
 
 func TestASlowPrimaryMakesItsClusterNoOlder(t *testing.T) {
 	g := newGuard(1, after(0))
-	g.Met(0, Info{RunID: "a=1,b=", AtLeast: time.Second, AtMost: 2 * time.Second}, after(0), after(0))
+	g.Met(0, wire.Identity{RunID: "a=1,b=", AtLeast: time.Second, AtMost: 2 * time.Second}, after(0), after(0))
 	g.Met(0, old("a=1,b=2"), after(time.Second), after(time.Second)) // a is silent
 	require.Equal(t, after(-time.Second), g.Identity(0).Started)
 }
@@ -47,18 +49,18 @@ func TestASlowPrimaryDoesNotEndThePauseAfterAFailover(t *testing.T) {
 	g.Met(0, old("a=1,b=2"), after(0), after(0))
 	g.Met(0, old("c=1,b="), now, now)
 	g.Met(0, old("c=1,b=2"), now, now)
-	require.Error(t, g.Withheld(0, Request{TTL: time.Minute}, now.Add(time.Minute)))
+	require.Error(t, g.Judge(0, Request{TTL: time.Minute}, now.Add(time.Minute)).Err())
 }
 
 // primaryAt returns what a Cluster says at a time after its youngest primary has started. That primary's uptime has its
 // first tick after firstTick.
-func primaryAt(age, firstTick time.Duration) Info {
+func primaryAt(age, firstTick time.Duration) wire.Identity {
 	state := "ok"
 	if age < rejoinDelay {
 		state = "fail"
 	}
 	uptime := (age + time.Second - firstTick) / time.Second
-	return ParseInfo(fmt.Sprintf("run_id:a=2\nuptime_in_seconds:%d\nloading:0\ncluster_state:%s", uptime, state))
+	return identityOf(fmt.Sprintf("run_id:a=2\nuptime_in_seconds:%d\nloading:0\ncluster_state:%s", uptime, state))
 }
 
 func TestHoldersOnARestartedPrimaryAreExposedAfterItServesAndBeforeAnyRivalVotes(t *testing.T) {
@@ -68,7 +70,7 @@ func TestHoldersOnARestartedPrimaryAreExposedAfterItServesAndBeforeAnyRivalVotes
 		for met := time.Duration(0); met < 2*rejoinDelay; met += step {
 			rival := newGuard(1, after(met))
 			rival.Met(0, primaryAt(met, firstTick), after(met), after(met))
-			firstVote = min(firstVote, met+rival.VotesIn(0, Request{TTL: time.Minute}, after(met)))
+			firstVote = min(firstVote, met+rival.Judge(0, Request{TTL: time.Minute}, after(met)).Left)
 		}
 		for met := time.Duration(0); met < rejoinDelay; met += step {
 			holder := newGuard(1, after(-time.Minute))

@@ -1,10 +1,13 @@
 // Package guard decides which nodes may vote on an acquire. A node may have lost keys in a restart
 // (the Redlock description calls for delayed restarts), or be a second name of another node's server.
 //
-// A Locker passes on each node's reply to INFO, and asks the guard before it sends an acquire:
+// A Locker passes on who each node says that it is, and asks the one judge before it sends an acquire:
 //
-//	started := g.Met(node, guard.ParseInfo(reply), sent, now)
-//	why := g.Withheld(node, guard.Request{TTL: ttl, Key: key}, now)
+//	started := g.Met(node, identity, sent, now)
+//	why := g.Judge(node, guard.Request{TTL: ttl, Key: key}, now).Err()
+//
+// Rounds, waiters, Stats, advice and Check all ask [Guard.Judge]. So a further reason to withhold a vote takes a [Reason], a
+// case there, and its text in [Standing.Err].
 //
 // The rules are the pure functions of age.go. A Cluster also has a vote on the slots that have lost no keys
 // (cluster.go). [Guard] keeps what the rules need, and is safe for concurrent use. The package does no I/O and reads

@@ -1,8 +1,6 @@
 package guard
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,13 +10,6 @@ import (
 	"github.com/redlock-go/redlock/internal/transport/eviction"
 	"github.com/redlock-go/redlock/internal/transport/slotdate"
 	"github.com/redlock-go/redlock/internal/wire"
-)
-
-// These are the reasons to withhold a vote that only the server can end.
-var (
-	ErrLoading = fmt.Errorf("it is still %w, and has no vote before it has finished", wire.ErrLoading)
-	ErrSilent  = errors.New("it told its run_id before and does not any more (INFO), so it may have restarted: " +
-		"its votes count when it tells it again")
 )
 
 // Guard keeps the identities of a locker's nodes.
@@ -59,8 +50,8 @@ func (g *Guard) lastHeard(node int) clock.Instant {
 	return g.opened.Add(time.Duration(g.heard[node].Load()))
 }
 
-// Met records a node's reply to INFO, which was asked for at sent. started reports a new run_id.
-func (g *Guard) Met(node int, s Info, sent, now clock.Instant) (started bool) {
+// Met records who a node has said that it is, when it was asked at sent. started reports a new run_id.
+func (g *Guard) Met(node int, s wire.Identity, sent, now clock.Instant) (started bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	nodes, was := slices.Clone(*g.nodes.Load()), g.Identity(node)
@@ -81,54 +72,6 @@ func (g *Guard) Met(node int, s Info, sent, now clock.Instant) (started bool) {
 		g.Heard(node, sent)
 	}
 	return started
-}
-
-// Withheld returns why a node has no vote on an acquire, or nil if it has one.
-func (g *Guard) Withheld(node int, r Request, now clock.Instant) error {
-	n := g.Identity(node)
-	if g.Off || n.Runs == 0 {
-		return nil
-	}
-	if n.Silent {
-		return ErrSilent
-	}
-	left := g.pause(node, n, r, now)
-	if left <= 0 {
-		return nil
-	}
-	if n.loading {
-		return ErrLoading
-	}
-	if g.IsSettling(node, r, now) {
-		return fmt.Errorf("may have failed over %v ago, vote withheld for %v",
-			clock.Rounded(max(0, now.Ago(n.promoted))), clock.Rounded(left))
-	}
-	text := "started %v ago and may have forgotten keys; its vote counts in %v"
-	switch {
-	case n.isCluster() && n.Runs > 1:
-		text = "a primary of this Cluster restarted or failed over %v ago, vote withheld for %v"
-	case n.isCluster():
-		text = "a primary of this Cluster " + text
-	case n.Replaced:
-		text = "restarted or failed over %v ago, vote withheld for %v"
-	case n.Runs > 1:
-		text = "restarted %v ago, vote withheld for %v"
-	}
-	return fmt.Errorf(text, clock.Rounded(now.Ago(n.Started)), clock.Rounded(left))
-}
-
-// IsSettling reports whether a node has no vote on r because it may have failed over, and this Locker has not seen it change.
-func (g *Guard) IsSettling(node int, r Request, now clock.Instant) bool {
-	n := g.Identity(node)
-	return g.VotesIn(node, r, now) > 0 && n.Runs == 1 && g.settlesIn(n, r, now) > g.votesIn(n, r, now)
-}
-
-// VotesIn returns how long a node is still too young to vote. Once it has its vote, the result is negative, and tells since when.
-func (g *Guard) VotesIn(node int, r Request, now clock.Instant) time.Duration {
-	if n := g.Identity(node); !g.Off && n.Runs > 0 {
-		return g.pause(node, n, r, now)
-	}
-	return -oldest
 }
 
 // Opens returns when the brief pauses end, or have ended, for which every call waits: those of Brief and of declared nodes, and

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // after is the moment d after some start, and afterSleep one at which the machine has slept for a part of that.
@@ -30,12 +31,12 @@ func briefGuard(now clock.Instant) *Guard {
 }
 
 // infoAt is what a server of some version tells of itself, by its own time of day.
-func infoAt(runID string, started, now time.Time, micros bool) Info {
+func infoAt(runID string, started, now time.Time, micros bool) wire.Identity {
 	text := fmt.Sprintf("run_id:%s\r\nuptime_in_seconds:%d\r\n", runID, now.Unix()-started.Unix())
 	if micros {
 		text += fmt.Sprintf("server_time_usec:%d\r\n", now.UnixMicro())
 	}
-	return ParseInfo(text)
+	return identityOf(text)
 }
 
 // A lock may have been granted an instant before the start, and ages are told in whole seconds.
@@ -50,8 +51,8 @@ func TestNoNodeVotesBeforeItHasRunForTheTTL(t *testing.T) {
 			ofDay := time.Unix(1_000_000, rapid.Int64Range(0, 1e9-1).Draw(t, "fraction"))
 			g.Met(i, infoAt(fmt.Sprint("run", i), ofDay.Add(-age), ofDay, micros), now, now)
 		}
-		require.Error(t, g.Withheld(0, r, now.Add(r.TTL-age)))
-		require.NoError(t, g.Withheld(0, r, now.Add(g.window(r.TTL)-age+2*time.Second)))
+		require.Error(t, g.Judge(0, r, now.Add(r.TTL-age)).Err())
+		require.NoError(t, g.Judge(0, r, now.Add(g.window(r.TTL)-age+2*time.Second)).Err())
 		require.True(t, g.Opens(r, now).Over(now), "that is no brief pause")
 	})
 }
@@ -85,26 +86,30 @@ func TestServerInfoIsReadForRunIDAndAge(t *testing.T) {
 		"":               " 0s 1s",
 		"nonsense":       " 0s 1s",
 	} {
-		s := ParseInfo(text)
+		s := identityOf(text)
 		require.Equal(t, want, fmt.Sprintf("%s %v %v", s.RunID, s.AtLeast, s.AtMost), "%q", text)
 	}
 }
 
 // old and young are what a node tells that was started long ago, or just now.
-func old(runID string) Info   { return Info{RunID: runID, AtLeast: time.Hour, AtMost: time.Hour} }
-func young(runID string) Info { return Info{RunID: runID, AtLeast: 0, AtMost: time.Second} }
+func old(runID string) wire.Identity {
+	return wire.Identity{RunID: runID, AtLeast: time.Hour, AtMost: time.Hour}
+}
+func young(runID string) wire.Identity {
+	return wire.Identity{RunID: runID, AtLeast: 0, AtMost: time.Second}
+}
 
 // A server's uptime is the difference of two times in whole seconds: 3 s may be 2.1.
 func TestTheWindowIsCountedFromTheLatestPossibleStart(t *testing.T) {
 	now := after(time.Hour)
 	g := newGuard(3, now)
-	g.Met(0, Info{RunID: "a", AtLeast: 2 * time.Second, AtMost: 4 * time.Second}, now, now)
+	g.Met(0, wire.Identity{RunID: "a", AtLeast: 2 * time.Second, AtMost: 4 * time.Second}, now, now)
 	g.Met(1, old("b"), now, now)
-	require.ErrorContains(t, g.Withheld(0, Request{TTL: 3 * time.Second}, now),
+	require.ErrorContains(t, g.Judge(0, Request{TTL: 3 * time.Second}, now).Err(),
 		"started 2s ago and may have forgotten keys; its vote counts in 1.06s")
-	require.NoError(t, g.Withheld(0, Request{TTL: 3 * time.Second}, now.Add(1064*time.Millisecond)))
-	require.NoError(t, g.Withheld(1, Request{TTL: 3 * time.Second}, now))
-	require.NoError(t, g.Withheld(2, Request{TTL: 3 * time.Second}, now), "unknown")
+	require.NoError(t, g.Judge(0, Request{TTL: 3 * time.Second}, now.Add(1064*time.Millisecond)).Err())
+	require.NoError(t, g.Judge(1, Request{TTL: 3 * time.Second}, now).Err())
+	require.NoError(t, g.Judge(2, Request{TTL: 3 * time.Second}, now).Err(), "unknown")
 }
 
 func TestAClusterBlamesOneOfItsPrimariesAndNotItsAddress(t *testing.T) {
@@ -112,7 +117,7 @@ func TestAClusterBlamesOneOfItsPrimariesAndNotItsAddress(t *testing.T) {
 	g := newGuard(1, now)
 	for _, run := range []string{"a=1,b=2", "a=1,c=3"} {
 		g.Met(0, young(run), now, now)
-		require.ErrorContains(t, g.Withheld(0, Request{TTL: time.Minute}, now), "a primary of this Cluster ")
+		require.ErrorContains(t, g.Judge(0, Request{TTL: time.Minute}, now).Err(), "a primary of this Cluster ")
 	}
 }
 
@@ -124,22 +129,22 @@ func TestARestartIsOfOneNodeAlone(t *testing.T) {
 	}
 	later := now.Add(5 * time.Second)
 	g.Met(1, young("b2"), later, later)
-	require.NoError(t, g.Withheld(0, Request{TTL: 4 * time.Second}, later), "another's restart is not this one's")
-	require.ErrorContains(t, g.Withheld(1, Request{TTL: 4 * time.Second}, later), "restarted 0s ago, vote withheld for 4.08s")
+	require.NoError(t, g.Judge(0, Request{TTL: 4 * time.Second}, later).Err(), "another's restart is not this one's")
+	require.ErrorContains(t, g.Judge(1, Request{TTL: 4 * time.Second}, later).Err(), "restarted 0s ago, vote withheld for 4.08s")
 }
 
 func TestANodeThatToldItsRunIDCountsAgainOnlyWithOne(t *testing.T) {
 	now := after(time.Hour)
 	g := newGuard(1, now)
 	g.Met(0, old("a"), now, now)
-	require.NoError(t, g.Withheld(0, Request{TTL: time.Second}, now))
-	g.Met(0, Info{}, now, now)
-	require.ErrorContains(t, g.Withheld(0, Request{TTL: time.Second}, now.Add(time.Hour)), "told its run_id before")
+	require.NoError(t, g.Judge(0, Request{TTL: time.Second}, now).Err())
+	g.Met(0, wire.Identity{}, now, now)
+	require.ErrorContains(t, g.Judge(0, Request{TTL: time.Second}, now.Add(time.Hour)).Err(), "told its run_id before")
 	g.Met(0, old("a"), now, now)
-	require.NoError(t, g.Withheld(0, Request{TTL: time.Second}, now))
-	g.Met(0, Info{}, now, now)
+	require.NoError(t, g.Judge(0, Request{TTL: time.Second}, now).Err())
+	g.Met(0, wire.Identity{}, now, now)
 	g.Met(0, old("b"), now, now)
-	require.ErrorContains(t, g.Withheld(0, Request{TTL: time.Second}, now), "restarted", "while it was silent")
+	require.ErrorContains(t, g.Judge(0, Request{TTL: time.Second}, now).Err(), "restarted", "while it was silent")
 }
 
 func TestAWallClockThatIsSetForwardEndsNoWindow(t *testing.T) {
@@ -148,7 +153,7 @@ func TestAWallClockThatIsSetForwardEndsNoWindow(t *testing.T) {
 	g.Met(0, old("a"), now, now)
 	g.Met(0, old("b"), now, now)
 	slept := afterSleep(time.Hour, time.Hour) // or it was set, where the two cannot be told apart
-	require.ErrorContains(t, g.Withheld(0, Request{TTL: time.Second}, slept), "vote withheld")
+	require.ErrorContains(t, g.Judge(0, Request{TTL: time.Second}, slept).Err(), "vote withheld")
 }
 
 func TestNamesThatNoLongerLeadToOneServerVoteAgain(t *testing.T) {
@@ -179,9 +184,9 @@ func TestRestartIsDatedByUptimeUnlessTheServerRanBesideTheFormer(t *testing.T) {
 		g.Met(0, old("a"), after(0), after(0))
 		g.Heard(0, after(heard))
 		g.Met(0, old("b"), now, now)
-		require.Equal(t, votes, g.Withheld(0, lease, now) == nil)
-		require.Equal(t, votes, g.Withheld(0, lease, now.Add(time.Minute)) == nil)
-		require.NoError(t, g.Withheld(0, lease, now.Add(62*time.Second)))
+		require.Equal(t, votes, g.Judge(0, lease, now).Err() == nil)
+		require.Equal(t, votes, g.Judge(0, lease, now.Add(time.Minute)).Err() == nil)
+		require.NoError(t, g.Judge(0, lease, now.Add(62*time.Second)).Err())
 	}
 }
 
@@ -196,15 +201,15 @@ func TestGraceBeginsWhenANodeTakesCommands(t *testing.T) {
 		"loading:0\naof_enabled:0": Grace,
 	} {
 		g := briefGuard(after(0))
-		g.Met(0, ParseInfo(server+persistence), after(0), after(0))
+		g.Met(0, identityOf(server+persistence), after(0), after(0))
 		require.Equal(t, wait, max(0, g.Opens(Request{TTL: lease}, after(0)).Since(after(0))), persistence)
 	}
 	g, ready := briefGuard(after(0)), after(10*time.Second)
-	g.Met(0, ParseInfo(server+"loading:1"), after(0), after(0))
-	require.Error(t, g.Withheld(0, Request{TTL: lease}, ready))
-	g.Met(0, ParseInfo(server+"loading:0"), ready, ready)
-	require.Error(t, g.Withheld(0, Request{TTL: lease}, ready.Add(Grace-1)))
-	require.NoError(t, g.Withheld(0, Request{TTL: lease}, ready.Add(Grace)))
+	g.Met(0, identityOf(server+"loading:1"), after(0), after(0))
+	require.Error(t, g.Judge(0, Request{TTL: lease}, ready).Err())
+	g.Met(0, identityOf(server+"loading:0"), ready, ready)
+	require.Error(t, g.Judge(0, Request{TTL: lease}, ready.Add(Grace-1)).Err())
+	require.NoError(t, g.Judge(0, Request{TTL: lease}, ready.Add(Grace)).Err())
 }
 
 // A scheduled job would otherwise prolong its retries, and take a hold on a single node for a run.
@@ -212,15 +217,24 @@ func TestGuardThatIsOffAnnouncesNoPause(t *testing.T) {
 	g := newGuard(1, after(0))
 	g.Off = true
 	g.Met(0, young("a"), after(0), after(0))
-	require.Negative(t, g.VotesIn(0, Request{TTL: time.Minute}, after(0)))
+	require.Negative(t, g.Judge(0, Request{TTL: time.Minute}, after(0)).Left)
 }
 
 // A readiness probe hides a restarted server from holders and rivals alike.
 func TestGraceBeginsWhenALockerReachesAServerAgain(t *testing.T) {
 	const unloaded = "\nloading:0\nrdb_last_load_keys_expired:0\nrdb_last_load_keys_loaded:0\naof_enabled:0"
 	g, met, lease := briefGuard(after(0)), after(10*time.Second), Request{TTL: time.Minute}
-	g.Met(0, ParseInfo("run_id:a\nuptime_in_seconds:999"+unloaded), after(0), after(0))
-	g.Met(0, ParseInfo("run_id:b\nuptime_in_seconds:5"+unloaded), met, met)
-	require.Error(t, g.Withheld(0, lease, met.Add(Grace-1)))
-	require.NoError(t, g.Withheld(0, lease, met.Add(Grace)))
+	g.Met(0, identityOf("run_id:a\nuptime_in_seconds:999"+unloaded), after(0), after(0))
+	g.Met(0, identityOf("run_id:b\nuptime_in_seconds:5"+unloaded), met, met)
+	require.Error(t, g.Judge(0, lease, met.Add(Grace-1)).Err())
+	require.NoError(t, g.Judge(0, lease, met.Add(Grace)).Err())
+}
+
+// identityOf reads a reply to INFO, whose last line may tell what a Cluster's youngest primary has done with a key.
+func identityOf(info string) wire.Identity {
+	id := wire.ReadInfo(info)
+	id.Service = map[string]wire.Service{
+		"ok": wire.ServesKeys, "reads": wire.ServesReads, "unknown": wire.HidesService, "fail": wire.RefusesKeys,
+	}[wire.InfoField(info, "cluster_state")]
+	return id
 }

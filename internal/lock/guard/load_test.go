@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/transport/slotdate"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // loader is a primary of a Cluster that starts at after(0), and loads data for so long.
@@ -22,7 +23,7 @@ const (
 	behindOther = "another primary is younger, and serves keys"
 )
 
-func (l loader) infoAt(age time.Duration, way string) Info {
+func (l loader) infoAt(age time.Duration, way string) wire.Identity {
 	text := fmt.Sprintf("run_id:a=2\nredis_mode:cluster\nuptime_in_seconds:%d\nserver_time_usec:%d\n"+
 		"rdb_last_load_keys_expired:0\nrdb_last_load_keys_loaded:%d\n", age/time.Second, (time.Hour + age).Microseconds(), l)
 	isRejoining := age < time.Duration(l)+rejoinDelay
@@ -39,7 +40,7 @@ func (l loader) infoAt(age time.Duration, way string) Info {
 	default:
 		text += "cluster_state:ok"
 	}
-	return ParseInfo(text)
+	return identityOf(text)
 }
 
 // runningGuard has known the former run until heard.
@@ -62,7 +63,7 @@ func (l loader) firstVote(t *testing.T, way string) time.Duration {
 		}
 		for _, g := range rivals {
 			g.Met(0, l.infoAt(met, way), after(met), after(met))
-			votes := met + g.VotesIn(0, r, after(met))
+			votes := met + g.Judge(0, r, after(met)).Left
 			require.Equal(t, after(votes), g.Opens(r, after(met)), "calls wait for the vote")
 			first = min(first, votes)
 		}
@@ -114,10 +115,10 @@ func TestAPrimaryThatTheSentinelsHaveJustNamedCountsAsRestarted(t *testing.T) {
 		g.Brief, info.Promoted = isBrief, after(-Grace/4)
 		g.Met(0, info, after(0), after(0))
 		votes := info.Promoted.Add(pause)
-		require.ErrorContains(t, g.Withheld(0, r, after(0)), "failed over 500ms ago, vote withheld for ")
-		require.Error(t, g.Withheld(0, r, votes.Add(-1)))
-		require.NoError(t, g.Withheld(0, r, votes))
-		require.Equal(t, -time.Second, g.VotesIn(0, r, votes.Add(time.Second)), "the limit of a wait counts from then")
-		require.NoError(t, g.Withheld(0, Request{TTL: Grace / 10}, after(0)), "such a lock is over")
+		require.ErrorContains(t, g.Judge(0, r, after(0)).Err(), "failed over 500ms ago, vote withheld for ")
+		require.Error(t, g.Judge(0, r, votes.Add(-1)).Err())
+		require.NoError(t, g.Judge(0, r, votes).Err())
+		require.Equal(t, -time.Second, g.Judge(0, r, votes.Add(time.Second)).Left, "the limit of a wait counts from then")
+		require.NoError(t, g.Judge(0, Request{TTL: Grace / 10}, after(0)).Err(), "such a lock is over")
 	}
 }

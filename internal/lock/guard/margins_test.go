@@ -23,7 +23,7 @@ func TestDeadlinesForARestoreDependOnHowSoonTheRestartIsSeen(t *testing.T) {
 	} {
 		g, now := newGuard(1, after(0)), after(time.Minute)
 		g.Met(0, old("a"), after(0), after(0))
-		g.Met(0, Info{RunID: "b", AtLeast: c.atMost - time.Second, AtMost: c.atMost}, now, now)
+		g.Met(0, wire.Identity{RunID: "b", AtLeast: c.atMost - time.Second, AtMost: c.atMost}, now, now)
 		require.Equal(t, c.exposed, g.Identity(0).Exposed.Since(now), c.atMost)
 		require.Equal(t, c.restoreBy, g.Identity(0).RestoreBy.Since(now), c.atMost)
 	}
@@ -32,8 +32,8 @@ func TestDeadlinesForARestoreDependOnHowSoonTheRestartIsSeen(t *testing.T) {
 func TestStartsAreCommonOnlyWithinTheSpread(t *testing.T) {
 	for apart, isCommon := range map[time.Duration]bool{900 * ms: true, 901 * ms: false} {
 		g, now := newGuard(2, after(0)), after(0)
-		g.Met(0, Info{RunID: "a"}, now, now)
-		g.Met(1, Info{RunID: "b", AtLeast: apart, AtMost: apart}, now, now)
+		g.Met(0, wire.Identity{RunID: "a"}, now, now)
+		g.Met(1, wire.Identity{RunID: "b", AtLeast: apart, AtMost: apart}, now, now)
 		require.Equal(t, isCommon, !g.StartedAlone(0), apart)
 	}
 }
@@ -41,7 +41,7 @@ func TestStartsAreCommonOnlyWithinTheSpread(t *testing.T) {
 func TestHoldersOnARejoiningPrimaryGetFourSecondsLessTheDriftOfTwoClocks(t *testing.T) {
 	g, now := newGuard(1, after(0)), after(time.Minute)
 	g.Met(0, old("a=1"), after(0), after(0))
-	g.Met(0, Info{RunID: "a=2", ClusterDown: true}, now, now)
+	g.Met(0, wire.Identity{RunID: "a=2", Service: wire.RefusesKeys}, now, now)
 	require.Equal(t, 4000*ms-2*22*ms, g.Identity(0).Exposed.Since(now))
 }
 
@@ -72,6 +72,6 @@ func TestAFailoverKeepsLocksOnlyIfTheNewPrimarysClockIsHardlyAhead(t *testing.T)
 }
 
 func TestAPrimaryMayBeRejoiningUntilJustAfterTheLongestLoad(t *testing.T) {
-	require.True(t, ParseInfo("redis_mode:cluster\nuptime_in_seconds:302").MayRejoin)
-	require.False(t, ParseInfo("redis_mode:cluster\nuptime_in_seconds:303").MayRejoin)
+	require.Positive(t, rejoinTime(new(identityOf("redis_mode:cluster\nuptime_in_seconds:302"))))
+	require.Zero(t, rejoinTime(new(identityOf("redis_mode:cluster\nuptime_in_seconds:303"))))
 }

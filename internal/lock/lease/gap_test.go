@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/transport/slotdate"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 func TestANodeHasAGapIfItCouldVoteBeforeItWasRestored(t *testing.T) {
@@ -66,7 +66,7 @@ func (s restartStory) pass(d time.Duration) { *s.now = s.now.Add(d) }
 // meet lets node i tell a new run_id and an exact age.
 func (s restartStory) meet(i int, age time.Duration) {
 	runID := fmt.Sprint(i, "/", s.nodes.Guard.Identity(i).Runs)
-	s.nodes.Guard.Met(i, guard.Info{RunID: runID, AtLeast: age, AtMost: age}, *s.now, *s.now)
+	s.nodes.Guard.Met(i, wire.Identity{RunID: runID, AtLeast: age, AtMost: age}, *s.now, *s.now)
 }
 
 // restartedAlone and failedOver let the holder reach node i again when it is too late, and try to restore the lock there.

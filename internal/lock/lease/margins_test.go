@@ -17,7 +17,7 @@ import (
 // meetRun lets node 0 tell a run_id and an exact age.
 func (l *Lease) meetRun(runID string, age time.Duration) {
 	now := l.nodes.Now()
-	l.nodes.Guard.Met(0, guard.Info{RunID: runID, AtLeast: age, AtMost: age}, now, now)
+	l.nodes.Guard.Met(0, wire.Identity{RunID: runID, AtLeast: age, AtMost: age}, now, now)
 }
 
 // leaseOnNewRun returns a lease on a hand-set clock, whose only node has just turned into a server of this age.

@@ -97,20 +97,19 @@ func (x *operation) depart(i int) bool {
 // withheld returns why node i has no vote in this round, or nil if the node may vote.
 func (x *operation) withheld(i int) (why error) {
 	l, g := x.lease, x.lease.nodes.Guard
-	request := guard.Request{TTL: x.ttl, MinHold: l.minHold, Key: l.keyName(0)}
-	if barred := g.Barred(i, request); barred != nil && x.cmd.op == OpAcquire {
-		return barred
-	}
 	switch {
+	case x.cmd.op == OpAcquire:
+		request := guard.Request{TTL: x.ttl, MinHold: l.minHold, Key: l.keyName(0)}
+		standing := g.Judge(i, request, x.round.Start())
+		if standing.IsPause() { // the node was too young to vote when the round began, but may be old enough by now
+			standing = g.Judge(i, request, l.nodes.Now())
+		}
+		if why = standing.Err(); !standing.IsWithheld() {
+			return why
+		}
 	case x.cmd == resumeCmd && g.StartedSince(i, l.start): // Resume continues a lease, so earlier restarts do not matter
 		why = errRestartedInCall
-	case x.cmd.op == OpAcquire && g.Withheld(i, request, x.round.Start()) != nil:
-		// The node was too young to vote when the round began, but may be old enough by now.
-		if young := g.Withheld(i, request, l.nodes.Now()); young != nil {
-			why = nodeset.WithheldError{Reason: young}
-		}
-	}
-	if why == nil {
+	default:
 		return g.SameServer(i)
 	}
 	l.table.cfg.Observer.VoteWithheld(l.nodes.Node(i).Name, wire.KeyOf(l.storedKey(0)), why)

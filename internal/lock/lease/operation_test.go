@@ -6,10 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/lock/round"
 	"github.com/redlock-go/redlock/internal/transport/node"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 func TestRoundIsNotRepeatedAfterItsDeadline(t *testing.T) {
@@ -42,7 +42,7 @@ func TestOnlyTheReplyOfTheKnownServerIsAGrant(t *testing.T) {
 	InWorld(t, 3, func(t *testing.T, w *World) {
 		l, a := sentAcquire(t, w.Open())
 		a.Answer(callTo(0), node.Answer{Reply: okAnswer.Reply})
-		_, _ = l.nodes.Node(1).Hooks.Met("run_id:another", nil, l.nodes.Now(), clock.Instant{})
+		_, _ = l.nodes.Node(1).Hooks.Met(wire.Identity{RunID: "another"}, l.nodes.Now())
 		a.Answer(callTo(1), okAnswer)
 		require.Equal(t, 2, a.round.Tally().Failed)
 		require.Equal(t, round.Retry, renewCmd.answerTo(&cutOffAnswer, 1).vote)

@@ -19,11 +19,6 @@ type Contact struct {
 	connecting []int // the indexes of the nodes that were still connecting
 }
 
-// WithheldError says why a node's vote does not count: the node may have lost keys, as in a restart.
-type WithheldError struct{ Reason error }
-
-func (e WithheldError) Error() string { return e.Reason.Error() }
-
 // AwaitContact waits for the first contact with the nodes, until a quorum of them can vote on r or a quorum is out of
 // reach. It stops waiting early enough for one round to end within half of the TTL, counted from begin, which is when
 // the call began. It returns immediately if all nodes have been contacted, if ctx ends, or after Shutdown.
@@ -109,8 +104,7 @@ func (s *Set) countVoters(r guard.Request) (voters, down int, connecting []int) 
 // CanVote reports whether node i can vote on an acquire now.
 func (s *Set) CanVote(i int, r guard.Request) bool {
 	n := s.nodes[i]
-	return n.Introduced() && !n.IsDown() && s.Guard.SameServer(i) == nil && s.Guard.Barred(i, r) == nil &&
-		s.Guard.Withheld(i, r, s.Now()) == nil
+	return n.Introduced() && !n.IsDown() && s.Guard.Judge(i, r, s.Now()).Reason == guard.Votes
 }
 
 // AwaitVoters is called after a round has failed for lack of votes; reasons holds why each node did not grant. It waits
@@ -120,7 +114,7 @@ func (s *Set) CanVote(i int, r guard.Request) bool {
 func (s *Set) AwaitVoters(ctx context.Context, r guard.Request, c Contact, reasons []error) (bool, error) {
 	var late []int
 	for i, reason := range reasons {
-		_, young := reason.(WithheldError)
+		_, young := reason.(guard.WithheldError)
 		_, silent := reason.(TimeoutError)
 		mayStillConnect := silent && slices.Contains(c.connecting, i) && s.Left(c.deadline) > 0
 		if young || mayStillConnect {
@@ -160,17 +154,16 @@ func (s *Set) QuorumIn(r guard.Request, now clock.Instant) time.Duration {
 func (s *Set) QuorumAt(r guard.Request, now clock.Instant, afterRestarts bool) (at clock.Instant, ok bool) {
 	waits := make([]time.Duration, 0, 7) // on the stack, for every usual number of nodes
 	for i, n := range s.nodes {
-		id := n.Identity()
-		hidesRun := id.Silent && id.Runs > 0
-		if !n.Introduced() || n.IsDown() || hidesRun || s.Guard.SameServer(i) != nil || s.Guard.Barred(i, r) != nil {
+		standing := s.Guard.Judge(i, r, now)
+		if !n.Introduced() || n.IsDown() || standing.Reason != guard.Votes && !standing.IsPause() {
 			continue
 		}
-		wait := s.Guard.VotesIn(i, r, now)
+		wait := standing.Left
 		// A restarted server may have refused renewals only at first, and while it is young, no acquire can show that.
 		mayHaveRecovered := afterRestarts && wait > 0
 		switch {
 		case n.Stats().Refusing != nil && !mayHaveRecovered:
-		case afterRestarts || id.Runs <= 1:
+		case afterRestarts || n.Identity().Runs <= 1:
 			waits = append(waits, wait)
 		case wait <= 0:
 			waits = append(waits, longAgo)

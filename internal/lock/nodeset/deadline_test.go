@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 func TestARoundNeverWaitsLongerThanTheNodeTimeoutOrAQuarterOfTheTTL(t *testing.T) {
@@ -50,7 +50,7 @@ func TestAHolderWaitsLessThanTheDefaultTimeoutToLearnOfALoss(t *testing.T) {
 			nodes := nodesOf(l)
 			require.InDelta(t, c.verification, nodes.TimeToVerify(), float64(2*ms), name)
 			require.InDelta(t, c.restarted, nodes.TimeForFirstRestore(nodes.Node(0), 1000), float64(2*ms), name)
-			nodes.Guard.Met(0, guard.Info{RunID: "successor", AtLeast: time.Hour, AtMost: time.Hour}, nodes.Now(), nodes.Now())
+			nodes.Guard.Met(0, wire.Identity{RunID: "successor", AtLeast: time.Hour, AtMost: time.Hour}, nodes.Now(), nodes.Now())
 			require.Equal(t, c.replaced, nodes.TimeForFirstRestore(nodes.Node(0), 1000), name)
 		})
 	}

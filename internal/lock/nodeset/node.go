@@ -99,24 +99,27 @@ func newNode(s *Set, i int, e transport.Endpoint) *Node {
 	}
 	options.Memory.AllowsLRU = s.Guard.Brief
 	n.hooks = s.cfg.HooksOf(n)
-	n.hooks.Met = func(info string, err error, sent, promoted clock.Instant) (bool, error) {
-		told, unfit := s.identify(n, info, err, sent, promoted)
-		if unfit == nil || s.Guard.Off {
-			unfit = cmp.Or(s.Guard.SameServer(i), s.Guard.Barred(i, guard.Request{}))
+	n.hooks.Met = func(id wire.Identity, sent clock.Instant) (bool, error) {
+		told, unfit := s.identify(n, id, sent)
+		if unfit != nil && !s.Guard.Off {
+			return told, unfit
 		}
-		return told, unfit
+		if standing := s.Guard.Judge(i, guard.Request{}, s.Now()); standing.IsBarred() {
+			return told, standing.Err()
+		}
+		return told, nil
 	}
 	n.hooks.Introduced = s.endFirstContact
 	n.Node = e.NewNode(s.ctx, options, s.cfg.Channel, n.hooks.Hooks)
 	return n
 }
 
-// identify processes the node's reply to INFO; sent is when the INFO was sent. This is where a restart is noticed.
+// identify takes the node's answer to INFO, which was sent at sent. This is where a restart is noticed.
 // identify returns false if the node is able to identify itself, but this reply does not settle who it is. The node's
 // grants then do not count until a later reply does, and unfit says why, if the server is to blame. A node that has never
 // reported a run_id, and never will, votes without the restart guard, unless it refuses INFO altogether.
-func (s *Set) identify(n *Node, reply string, err error, sent, promoted clock.Instant) (told bool, unfit error) {
-	known := n.Identity().Runs > 0
+func (s *Set) identify(n *Node, info wire.Identity, sent clock.Instant) (told bool, unfit error) {
+	known, err, promoted := n.Identity().Runs > 0, info.Err, info.Promoted
 	if !s.Guard.Off {
 		unfit = denialIn(err)
 	}
@@ -130,12 +133,10 @@ func (s *Set) identify(n *Node, reply string, err error, sent, promoted clock.In
 	if err != nil && !hidesForGood {
 		return false, fmt.Errorf("its votes do not count until it answers INFO again: %w", wire.Explain(err))
 	}
-	info := guard.ParseInfo(reply)
 	if s.Now().Since(sent) > max(time.Second, s.cfg.Timeout) && n.Identity().RunID() != info.RunID {
 		// The server read its uptime at some time between sent and now. After so long a wait, that dates its start too vaguely.
 		return false, nil
 	}
-	info.Promoted = promoted
 	if n.Sentinels != nil {
 		if tenure, ok := n.Sentinels.Tenure(); ok {
 			info.Promoted = s.Now().Add(-tenure)

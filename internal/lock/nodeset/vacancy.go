@@ -36,7 +36,7 @@ func (s *Set) FindVacancies(ctx context.Context, keys []string, permits []int, r
 	survey, err := s.Survey(ctx, names, s.TimeoutFor(r.TTL), func(sofar *Survey) bool {
 		v.Survey = sofar
 		for i := range s.nodes {
-			v.withheld[i] = s.withheld(i, r)
+			v.withheld[i] = s.Guard.Judge(i, r, s.Now()).Err()
 		}
 		awaitsGate := gate >= 0 && v.IsPending(gate)
 		return v.count(s.Quorum) && !awaitsGate
@@ -47,16 +47,6 @@ func (s *Set) FindVacancies(ctx context.Context, keys []string, permits []int, r
 	v.Survey = survey
 	v.count(s.Quorum) // some nodes may have timed out since the last answer
 	return v, nil
-}
-
-func (s *Set) withheld(i int, r guard.Request) error {
-	if barred := s.Guard.Barred(i, r); barred != nil {
-		return barred
-	}
-	if young := s.Guard.Withheld(i, r, s.Now()); young != nil {
-		return WithheldError{Reason: young}
-	}
-	return s.Guard.SameServer(i)
 }
 
 // count stores in v.free the permits that are free on a quorum of voters. It reports whether the answers of the pending

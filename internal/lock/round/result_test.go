@@ -7,14 +7,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 func TestGrantDoesNotStandAfterARestart(t *testing.T) {
 	inRound(t, 3, func(t *testing.T, o *owner, r *Round) {
 		restart := func(i int) {
 			now := o.nodes.Now()
-			o.nodes.Guard.Met(i, guard.ParseInfo(fmt.Sprint("run_id:run", i)), now, now)
+			o.nodes.Guard.Met(i, wire.ReadInfo(fmt.Sprint("run_id:run", i)), now, now)
 		}
 		restart(0) // before its call departs
 		o.vote(0, Granted)

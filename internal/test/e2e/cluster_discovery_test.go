@@ -136,7 +136,7 @@ var earlyReplica = hook.Pipeline(func(ctx context.Context, cmds []redis.Cmder, n
 	err := next(ctx, cmds)
 	for _, cmd := range cmds {
 		if r, ok := cmd.(reply); ok && cmd.Name() == "info" {
-			if info, _ := r.Text(); wire.IsReplicasInfo(info) {
+			if info, _ := r.Text(); wire.RoleOf(info) == wire.Replica {
 				later := strconv.FormatInt(time.Now().Add(time.Minute).UnixMicro(), 10)
 				r.SetVal(strings.Replace(info, "_usec:"+wire.InfoField(info, "server_time_usec"), "_usec:"+later, 1))
 			}

@@ -69,7 +69,7 @@ func replication(runID string) string {
 }
 
 // Code returns what declares the node's present run intact.
-func (n *Node) Code() string { return wire.CodeOf(replication(n.RunID())) }
+func (n *Node) Code() string { return new(wire.ReadInfo(replication(n.RunID()))).Code() }
 
 // Answer calls answer for each command, "SET key token …". If it returns false, the server answers.
 // Nil ends that.

@@ -9,14 +9,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 func TestServersLookOldUnlessFreshOrRestarted(t *testing.T) {
 	age := func(s *Server) time.Duration {
 		info, err := ask(s.addr, "INFO server")
 		require.NoError(t, err)
-		return guard.ParseInfo(info).AtLeast
+		return wire.ReadInfo(info).AtLeast
 	}
 	s := ForTest(t, 1)[0]
 	require.GreaterOrEqual(t, age(s), backdating-2*time.Second)
@@ -45,5 +45,5 @@ func TestAServerWhoseUptimeCannotBeChangedLooksOldByItsName(t *testing.T) {
 	info, err := ask(s.addr, "INFO server")
 	require.NoError(t, err)
 	require.Regexp(t, `uptime_in_seconds:\d\d?\r`, info)
-	require.GreaterOrEqual(t, guard.ParseInfo(info).AtLeast, backdating-2*time.Second)
+	require.GreaterOrEqual(t, wire.ReadInfo(info).AtLeast, backdating-2*time.Second)
 }

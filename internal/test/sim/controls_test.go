@@ -89,8 +89,8 @@ var basicControls = []control{
 	}}},
 	{name: "guard behind a client that hides its connections", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"internal/lock/nodeset/node.go",
-		"	info := guard.ParseInfo(reply)",
-		"	if known && n.Opaque() {\n		return true, nil\n	}\n	info := guard.ParseInfo(reply)",
+		"	if s.Now().Since(sent) >",
+		"	if known && n.Opaque() {\n		return true, nil\n	}\n	if s.Now().Since(sent) >",
 	}}},
 	{name: "guard that does not heed new connections", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"internal/lock/guard/age.go",
@@ -106,9 +106,9 @@ var basicControls = []control{
 		"case known && info.RunID == \"\":",
 		"case false:",
 	}, {
-		"internal/lock/guard/guard.go",
-		"	if n.Silent {",
-		"	if false {",
+		"internal/lock/guard/judge.go",
+		"	case n.Silent:",
+		"	case false:",
 	}}},
 	{name: "a failed resumption shortens a life", rule: KeysOutlast, episode: "competing resumes", mutations: []mutation{{
 		"internal/lock/lease/resume.go",

@@ -35,6 +35,6 @@ var declarationControls = []control{
 	{name: "a declaration survives a new run", rule: OneHolder, episode: "stale declaration", mutations: []mutation{{
 		"internal/lock/guard/age.go",
 		"n = Identity{Runs: n.Runs + 1,",
-		"n = Identity{declared: n.declared, code: s.Code, Runs: n.Runs + 1,",
+		"n = Identity{declared: n.declared, code: s.Code(), Runs: n.Runs + 1,",
 	}}},
 }

@@ -130,8 +130,8 @@ var episodeControls = []control{
 		"complete",
 	}, {
 		"internal/lock/lease/operation.go",
-		"	case x.cmd == resumeCmd &&",
-		"	case x.cmd.op == OpAcquire && l.nodes.Node(i).LostTime() > 0:\n		why = errUnidentified\n	case x.cmd == resumeCmd &&",
+		"	case x.cmd.op == OpAcquire:",
+		"	case x.cmd.op == OpAcquire && l.nodes.Node(i).LostTime() > 0:\n		why = errUnidentified\n	case x.cmd.op == OpAcquire:",
 	}}},
 	{name: "time lost on a quorum is ignored", rule: KeysOutlast, episode: "paused machine", mutations: []mutation{{
 		"internal/lock/lease/losttime.go",

@@ -107,7 +107,7 @@ func identify(ctx context.Context, o redis.Options, addr string) sentinel.Server
 		return sentinel.Server{}
 	}
 	server := sentinel.Server{Role: sentinel.Primary, RunID: wire.RunOf(info)}
-	if wire.InfoField(info, "role") == "slave" {
+	if wire.RoleOf(info) == wire.Replica {
 		server.Role = sentinel.Replica
 	}
 	return server

@@ -9,7 +9,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -141,7 +140,7 @@ func (r reading) serves(slot int) bool {
 
 // read judges a server by its INFO, and by the former reading of the same run. The caller holds b.mu.
 func (b *Book) read(s Server, now clock.Instant) reading {
-	r := reading{addr: s.Addr, slots: s.Slots, run: strings.Clone(wire.RunOf(s.Info)), at: now, evicted: number(s.Info, "evicted_keys")}
+	r := reading{addr: s.Addr, slots: s.Slots, run: strings.Clone(wire.RunOf(s.Info)), at: now, evicted: wire.InfoNumber(s.Info, "evicted_keys")}
 	if i := b.indexOf(r.run); i >= 0 {
 		r.evictedAt = b.latest[i].evictedAt
 		if r.evicted > 0 && r.evicted != b.latest[i].evicted { // it is lower after CONFIG RESETSTAT
@@ -155,7 +154,7 @@ func (b *Book) read(s Server, now clock.Instant) reading {
 	// A service may hide its policy, or enforce a limit that it does not tell. Its evictions still show what it does.
 	hasEvicted := r.evictedAt != clock.Instant{}
 	r.mayEvict = hasEvicted || evicts(policy) && wire.InfoField(s.Info, "maxmemory") != "0"
-	used, limit := number(s.Info, "used_memory")-number(s.Info, "mem_not_counted_for_evict"), Limit(s.Info)
+	used, limit := wire.InfoNumber(s.Info, "used_memory")-wire.InfoNumber(s.Info, "mem_not_counted_for_evict"), Limit(s.Info)
 	switch {
 	case r.mayEvict && limit > 0 && float64(used) >= float64(limit)*fullPercent/100:
 		r.danger = refusal(s.Addr, "nearly full", policy)
@@ -178,13 +177,7 @@ func isLRU(policy string) bool {
 // Limit returns how many bytes a server may use by its INFO. The result is not positive if INFO tells no limit. Azure counts two
 // reservations into maxmemory that keys cannot use.
 func Limit(info string) int64 {
-	return number(info, "maxmemory") - number(info, "maxmemory_reservation") - number(info, "maxfragmentationmemory_reservation")
-}
-
-// number returns a field of INFO, or 0, because what a server does not tell shows no danger.
-func number(info, name string) int64 {
-	n, _ := strconv.ParseInt(wire.InfoField(info, name), 10, 64)
-	return max(0, n)
+	return wire.InfoNumber(info, "maxmemory") - wire.InfoNumber(info, "maxmemory_reservation") - wire.InfoNumber(info, "maxfragmentationmemory_reservation")
 }
 
 func refusal(addr, state, policy string) error {

@@ -226,7 +226,7 @@ func withTimeout(t *testing.T, pooled bool, timeout time.Duration, test func(t *
 			Timeout: timeout, Clock: now, Pulse: pulse.New(now),
 			Scripts: []wire.Script{wire.ScriptOf("release")}, Release: wire.ScriptOf("release"), Closed: net.ErrClosed,
 			Hooks: Hooks{
-				Met: func(string, error, clock.Instant, clock.Instant) (bool, error) {
+				Met: func(wire.Identity, clock.Instant) (bool, error) {
 					b.note(func() { b.met++ })
 					return true, nil
 				},

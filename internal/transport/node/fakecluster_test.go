@@ -105,7 +105,7 @@ func (c *fakeCluster) locked(f func()) {
 }
 
 // met is the node's hook, whose first call for each connection is about the greeting.
-func (c *fakeCluster) met(_ string, _ error, sent, _ clock.Instant) (bool, error) {
+func (c *fakeCluster) met(_ wire.Identity, sent clock.Instant) (bool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if connection := c.node.Ended() + 1; connection != c.connection {

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -111,8 +110,8 @@ func (c *conn) askInfo(now pulse.Moment) {
 	c.asked, c.out.batch.identifies = now, true
 	c.asking.Add(1)
 	c.node.loneCalls.Store(0) // or its answer would begin a loan in an idle process
-	id, asked := new(wire.Identity), now.Clock
-	last, reply := wire.InfoServer, &id.Server
+	replies, asked := new(infoReplies), now.Clock
+	last, reply := wire.InfoServer, &replies.server
 	add := func(next []any, nextReply *wire.Value) {
 		into := reply
 		c.out.addOwn(last, func(a Answer) { *into = a.Reply })
@@ -120,25 +119,37 @@ func (c *conn) askInfo(now pulse.Moment) {
 	}
 	known := c.known.Load()
 	if !known {
-		add(wire.InfoPersistence, &id.Persistence)
+		add(wire.InfoPersistence, &replies.persistence)
 	}
-	if !known || c.untilRole(now) <= 0 || c.needsMemory(now) {
+	asksRole := !known || c.untilRole(now) <= 0 || c.needsMemory(now)
+	if asksRole {
 		c.askedRole = now.Clock
 		c.node.wantsRole.Store(false)
-		add(c.roleQuestion(), &id.Replication)
+		add(c.roleQuestion(), &replies.replication)
 	}
 	c.out.addOwn(last, func(a Answer) {
 		if *reply = a.Reply; a.Err == nil {
-			if id.Replication.Kind == wire.Text {
-				c.noteMemory(id.Replication.Text)
+			if replies.replication.Kind == wire.Text {
+				c.noteMemory(replies.replication.Text)
 			}
-			c.meetAgain(*id, asked)
+			c.meetAgain(c.identityIn(replies, asksRole), asked)
 		}
 		c.asking.Add(-1)
 		if !c.known.Load() || c.node.Clock().Since(asked) >= watchedProbe {
 			c.node.rouse() // the next question may be due before it looks again
 		}
 	})
+}
+
+// infoReplies are the replies for the sections of INFO. Those that were not asked for are zero.
+type infoReplies struct{ server, persistence, replication wire.Value }
+
+// identityIn returns who the server is. A Cluster's replies are empty, and only confirm what its Link knows.
+func (c *conn) identityIn(r *infoReplies, hasRole bool) wire.Identity {
+	if c.bridge != nil && c.bridge.link.IsCluster() {
+		return c.bridge.link.ClusterIdentity(hasRole)
+	}
+	return wire.ReadIdentity(r.server, r.persistence, r.replication)
 }
 
 // readsMemory reports whether the connection keeps Options.Memory up to date. Package cluster does that for its primaries.
@@ -167,8 +178,9 @@ var (
 // meetAgain takes the answer to askInfo. A proxy or a client may carry a connection over to a new run. That ends the
 // connection, because only a greeting finds out all that the guard must know, such as whether the server is loading.
 func (c *conn) meetAgain(id wire.Identity, asked clock.Instant) {
-	n, runID, promotion := c.node, id.Run(), wire.PromotionOf(id.Replication.Text)
-	if first := &c.greeting; isLoading(&first.Identity) && !first.Identity.IsReplica() && first.Promotion.ID == "" && promotion != "" && !c.known.Load() {
+	n, runID, promotion := c.node, id.RunID, id.Promotion()
+	wasLoading := c.greeting.Identity.Loading && c.greeting.Identity.Role != wire.Replica && !c.known.Load()
+	if wasLoading && c.greeting.Promotion.ID == "" && promotion != "" {
 		c.greeting.Promotion.ID = promotion // it comes with a snapshot, so the start dates it, and a new dial would delay restores
 		if greeter := n.greeter(); !n.Trusted {
 			n.promotions.Postpone(greeter.Promoted(&id, n.Clock()))
@@ -210,34 +222,25 @@ func (c *conn) awaitReleases(s connState) {
 // meet gives an identity to the hook Met, which decides whether the replies from now on are Known. A replica
 // is left out until it is promoted: it grants nothing, so meeting it says nothing about the keys of the primary.
 func (c *conn) meet(id wire.Identity, asked clock.Instant, greeting bool) {
-	n, info, err := c.node, "", cmp.Or(id.Doubt(), id.Server.Err())
-	if err == nil {
-		if info = id.Server.Text; id.Persistence.Err() == nil {
-			info += id.Persistence.Text
-		}
-		if code := wire.CodeOf(id.Replication.Text); code != "" {
-			info += "\r\nmaster_replid:" + code
-		}
-	}
-	if runID := id.Run(); runID != "" && runID != n.LatestRunID() {
-		n.runID.Store(new(strings.Clone(runID)))
+	n := c.node
+	if id.RunID != "" && id.RunID != n.LatestRunID() {
+		n.runID.Store(new(strings.Clone(id.RunID)))
 		n.refusedAt = n.Clock().Add(-writeProbePause) // a new run may take the writes that were refused, so probe it at once
 	}
-	isStillReplica := !greeting && id.Role() == "" && n.replica.Load()
+	isStillReplica := !greeting && id.Role == wire.Untold && n.replica.Load()
 	told := false
-	if !id.IsReplica() && !isStillReplica {
-		accepted, unfit := n.Hooks.Met(info, err, asked, c.greeting.Promotion.Over)
+	if id.Role != wire.Replica && !isStillReplica {
+		id.Promoted = c.greeting.Promotion.Over
+		accepted, unfit := n.Hooks.Met(id, asked)
 		told = accepted || n.Trusted
 		n.setUnfit(unfit)
 	}
 	c.noteRole(&id, greeting)
-	c.known.Store(told)  // so a replica is asked again before each call
-	if !isLoading(&id) { // it would refuse the probe, and the next would come only seconds after it has loaded
+	c.known.Store(told) // so a replica is asked again before each call
+	if !id.Loading {    // it would refuse the probe, and the next would come only seconds after it has loaded
 		c.probeWrites()
 	}
 }
-
-func isLoading(id *wire.Identity) bool { return wire.InfoField(id.Persistence.Text, "loading") == "1" }
 
 // LatestRunID returns the last run_id that a server has told, or "".
 func (n *Node) LatestRunID() string {
@@ -248,7 +251,7 @@ func (n *Node) LatestRunID() string {
 }
 
 // runID returns what the server has told in the greeting.
-func (c *conn) runID() string { return c.greeting.Identity.Run() }
+func (c *conn) runID() string { return c.greeting.Identity.RunID }
 
 // A primary that is demoted in a failover keeps its connections open, whereas a new connection may lead to its
 // successor. So the node ends its connection at the first sign that the server has become a replica. If the new
@@ -261,11 +264,11 @@ var readOnly = wire.Value{Kind: wire.Failure, Text: "READONLY The server is a re
 // noteRole records whether the server has reported that it is a replica. If the server was demoted after the greeting,
 // noteRole ends the connection. Any other replica counts as refusing every acquire and renewal.
 func (c *conn) noteRole(id *wire.Identity, greeting bool) {
-	if !greeting && id.Role() == "" {
+	if !greeting && id.Role == wire.Untold {
 		return
 	}
 	n := c.node
-	isReplica := id.IsReplica()
+	isReplica := id.Role == wire.Replica
 	wasReplica := n.replica.Swap(isReplica)
 	demoted := isReplica && !wasReplica
 	switch {

@@ -56,15 +56,13 @@ type Options struct {
 
 // Hooks report events, on the goroutine of the event and without a lock held. Sent and Paid may be nil.
 type Hooks struct {
-	// Met gets the reply to INFO server, and when it was sent. It returns false if the server
-	// cannot say now who it is. Then the server's replies are not Known, and it is asked again.
-	// After a greeting, and while Met returns false, the reply to INFO persistence follows in info.
-	// If the server was asked for its role, the start of its master_replid comes last.
-	// promoted is when the server has become a primary, at the latest, or zero; see handshake.Promotion.
+	// Met gets who the server is, and when it was asked. It returns false if the server cannot say that now. Then the
+	// server's replies are not Known, and it is asked again. The identity tells of loading only after a greeting, and while
+	// Met returns false, and it has a history only if the server was asked for its role.
 	// Met comes after all answers of the former connection, and before any Take for the
 	// new one. The node is up by then. It is not called for a replica.
 	// unfit says why the server cannot vote, if that lies with the server. It lasts until the next call.
-	Met func(info string, err error, sent, promoted clock.Instant) (told bool, unfit error)
+	Met func(id wire.Identity, sent clock.Instant) (told bool, unfit error)
 
 	// Changed and Log report the node's health, as health.go explains. err says why the node is not up. If err is nil,
 	// the node is up again, and down says for how long it was not.

@@ -252,4 +252,4 @@ func (n *Node) clientsUse() poolCounts {
 	return countsOf(n.tracker.client)
 }
 
-func isWorkingPrimary(id *wire.Identity) bool { return !id.IsReplica() && !isLoading(id) }
+func isWorkingPrimary(id *wire.Identity) bool { return id.Role != wire.Replica && !id.Loading }

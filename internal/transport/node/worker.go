@@ -222,7 +222,7 @@ func (w *worker) begin(c *conn) state {
 		w.tracker.reached = ""
 	}
 	w.clustered.Store(c.bridge != nil && c.bridge.link.IsCluster())
-	w.clusterMember.Store(!w.IsCluster() && c.greeting.Identity.InClusterMode())
+	w.clusterMember.Store(!w.IsCluster() && c.greeting.Identity.Mode == wire.ClusterMode)
 	if !w.IsCluster() && c.runID() != "" { // this server may get locks that a Cluster at the same address never had
 		w.Dates.Abandon()
 	}

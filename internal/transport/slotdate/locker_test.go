@@ -67,7 +67,7 @@ func (l *locker) look() bool {
 	}
 	l.known = known
 	l.guard.Slots(0).Saw(t, l.now())
-	l.guard.Met(0, guard.Info{RunID: wire.ClusterRun(runs), AtLeast: age, AtMost: age}, l.now(), l.now())
+	l.guard.Met(0, wire.Identity{RunID: wire.ClusterRun(runs), AtLeast: age, AtMost: age}, l.now(), l.now())
 	return true
 }
 
@@ -103,12 +103,14 @@ func (l *locker) seekProofs() {
 }
 
 // isPaused reports whether the rule of age alone would withhold votes.
-func (l *locker) isPaused() bool { return l.guard.Withheld(0, guard.Request{TTL: ttl}, l.now()) != nil }
+func (l *locker) isPaused() bool {
+	return l.guard.Judge(0, guard.Request{TTL: ttl}, l.now()).Err() != nil
+}
 
 // counts asks for a key of slot i that the Cluster grants, and reports whether that vote counts.
 func (l *locker) counts(i int) bool {
 	s, r := l.cluster.slots[i], guard.Request{TTL: ttl, Key: wire.KeyIn(i)}
-	if l.guard.Withheld(0, r, l.now()) != nil || s.owner.isSilent {
+	if l.guard.Judge(0, r, l.now()).Err() != nil || s.owner.isSilent {
 		return false
 	}
 	voter := s.serve()
@@ -116,7 +118,7 @@ func (l *locker) counts(i int) bool {
 		return false
 	}
 	l.guard.Slots(0).Voted(i, voter.primary.run)
-	return l.guard.Withheld(0, r, l.now()) == nil
+	return l.guard.Judge(0, r, l.now()).Err() == nil
 }
 
 // goesOn reports whether the holder of a lock in slot i would go on without a restore.

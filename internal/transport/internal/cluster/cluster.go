@@ -95,8 +95,7 @@ func (c *Cluster) Detect(ctx context.Context, mayAsk bool) (bool, error) {
 	if handshake.IsLate(err) {
 		return false, err
 	}
-	id := wire.Identity{Server: info}
-	return id.InClusterMode(), nil
+	return wire.ReadInfo(info.Text).Mode == wire.ClusterMode, nil
 }
 
 // spreadsKeys reports whether a wrapper hides a ClusterClient or a Ring. Only those clients refuse a Watch without keys,
@@ -153,13 +152,13 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 			c.doubted.Store(nil)
 		}
 	case wire.DeniesKey(discoveryErr) && c.allowedKey.Load() == nil:
-		greeting.Identity = refusing(errNoRoute)
+		greeting.Identity = wire.Identity{Err: errNoRoute}
 		l.seeksKey = true
 	default:
-		greeting.Identity = refusing(wire.Error(discoveryErr.Error()))
+		greeting.Identity = wire.Identity{Err: wire.Error(discoveryErr.Error())}
 	}
 	l.Greeting = greeting
-	if greeting.Identity.InClusterMode() && !c.cfg.Trusted && ctx.Err() == nil {
+	if greeting.Identity.Mode == wire.ClusterMode && !c.cfg.Trusted && ctx.Err() == nil {
 		c.cfg.Dates.LatestLoad.Store(found.latestLoad(refusal, c.cfg.Clock()))
 		if !c.noteDates(life, found) {
 			return c.Greet(ctx, life) // while this greeting waited, as for a paused primary, another discovery found other primaries
@@ -168,10 +167,6 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 		c.witnesses.keepOnly(nil)
 	}
 	return l, nil
-}
-
-func refusing(why wire.Error) wire.Identity {
-	return wire.Identity{Server: wire.Value{Kind: wire.Failure, Text: why.Error()}}
 }
 
 // tryPrimaries calls tryScripts for one primary. If all runs are the same as the former Link's, that Link may have ended because a

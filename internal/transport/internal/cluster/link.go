@@ -35,7 +35,7 @@ var errFoundRoute = errors.New("the cluster can be asked who it is now")
 // server. Any sign of a different primary ends the Link, and the next greeting finds out what has changed.
 type Link struct {
 	// These are set by the greeting, and do not change afterwards.
-	Greeting handshake.Greeting // Send answers INFO with Greeting.Identity
+	Greeting handshake.Greeting
 	cluster  *Cluster
 	life     context.Context // ends when the Link is closed, which stops its background work
 	topology *topology       // nil if the primaries refuse to be discovered
@@ -67,13 +67,10 @@ type keyedCommand struct {
 	voter  string      // the run of the primary that has answered, by the script or else by the client's stamp; "" if unknown
 }
 
-// Send sends one pipeline, and returns the replies for these sections of INFO, followed by those to the commands. It
-// answers INFO from the stored topology, after verifying it by the rule for votes in the package comment.
+// Send sends one pipeline, and returns an empty reply for each of these sections of INFO, followed by those to the
+// commands. If there are sections, it verifies [Link.Identity] by the rule for votes in the package comment.
 func (l *Link) Send(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
 	replies := make([]wire.Value, len(sections)+len(commands))
-	for i, section := range sections {
-		replies[i] = l.section(section)
-	}
 	identifies := sections != nil && l.topology != nil
 	var ofAll *check
 	if identifies {
@@ -101,12 +98,16 @@ func (l *Link) Send(ctx context.Context, sections []string, commands [][]any) ([
 	return replies, pipeline.MayHaveRun(ofAll.await(ctx))
 }
 
-// section answers INFO. A primary's master_replid changes when its first replica connects, which only a later discovery shows.
-func (l *Link) section(name string) wire.Value {
-	if latest := l.cluster.topology.Load(); name == "replication" && l.topology != nil && latest.hasRunsOf(l.topology) {
-		return latest.replication()
+// Identity returns who the server is that the cluster poses as. It has a history only if withHistory is set. A primary's history
+// changes when its first replica connects, which only a later discovery shows.
+func (l *Link) Identity(withHistory bool) wire.Identity {
+	id := l.Greeting.Identity
+	if latest := l.cluster.topology.Load(); !withHistory {
+		id.History = ""
+	} else if l.topology != nil && latest.hasRunsOf(l.topology) {
+		id.History = latest.history()
 	}
-	return l.Greeting.Identity.Section(name)
+	return id
 }
 
 // IsLeftOver reports whether a reply is a redirection that the client should have followed. If server A redirects a command to B,
@@ -143,7 +144,7 @@ func (l *Link) send(
 			}
 			continue
 		}
-		if l.Greeting.Identity.InClusterMode() {
+		if l.Greeting.Identity.Mode == wire.ClusterMode {
 			args = wire.Colocated(args)
 		}
 		keys := wire.KeysOf(args)
@@ -191,11 +192,11 @@ func (l *Link) send(
 }
 
 // info answers a caller's INFO outside the pipeline. Servers tag INFO as a command for all shards, and a ClusterClient that
-// follows such tags refuses the whole pipeline, including the locks in it. A section comes from the greeting, as in [Link.Send].
+// follows such tags refuses the whole pipeline, including the locks in it. A section gets an empty reply, as in [Link.Send].
 func (l *Link) info(ctx context.Context, args []any) (wire.Value, error) {
 	c := l.cluster
 	if len(args) > 1 {
-		return l.section(args[1].(string)), nil
+		return wire.Value{}, nil
 	}
 	key := c.cfg.Prefix + wire.GreetingKey
 	if l.topology != nil {
@@ -224,7 +225,7 @@ func (l *Link) trustsStamp(key string) bool {
 // readScript sets the voter of v from the reply to [runIDScript]. stamp is the client's stamp on that reply.
 func (l *Link) readScript(v *keyedCommand, stamp string) {
 	v.voter = ""
-	if info, _ := v.servedBy(); v.script.Kind == wire.Text && !wire.IsReplicasInfo(info) {
+	if info, _ := v.servedBy(); v.script.Kind == wire.Text && wire.RoleOf(info) != wire.Replica {
 		v.voter = wire.RunOf(info)
 	}
 	if i := l.topology.indexOfRun(v.voter); i >= 0 && v.voter == stamp {

@@ -95,7 +95,7 @@ func TestNoINFOSharesAPipelineWithALock(t *testing.T) {
 		replies, err := link.Send(t.Context(), nil, [][]any{{"set", "job", "token"}, wire.InfoServer, {"info"}})
 		require.NoError(t, err)
 		require.NoError(t, replies[0].Err())
-		require.Equal(t, link.Greeting.Identity.Server, replies[1])
+		require.Zero(t, replies[1])
 		require.True(t, link.topology.has(replies[2].Text))
 	})
 }
@@ -111,7 +111,7 @@ func TestALinkTakesNoVoteFromAnotherPrimary(t *testing.T) {
 		require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged, "all primaries are asked by now")
 
 		next := greet(t, c)
-		require.NotEqual(t, link.Greeting.Identity.Run(), next.Greeting.Identity.Run())
+		require.NotEqual(t, link.Greeting.Identity.RunID, next.Greeting.Identity.RunID)
 	})
 }
 

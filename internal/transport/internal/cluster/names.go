@@ -26,7 +26,7 @@ func (c *Cluster) completed(ctx context.Context, slots []redis.ClusterSlot, form
 	if len(missing) == 0 {
 		return slots
 	}
-	server := c.witnesses.of(missing[0].runID)
+	server := c.witnesses.of(missing[0].id.RunID)
 	if server == nil {
 		return slots
 	}
@@ -74,7 +74,7 @@ func (t *topology) keepNames(former *topology) {
 	for i := range t.primaries {
 		p := &t.primaries[i]
 		for _, was := range former.primaries {
-			name, isSameRun := strings.CutSuffix(was.run, wire.PrimaryRun("", p.runID))
+			name, isSameRun := strings.CutSuffix(was.run, wire.PrimaryRun("", p.id.RunID))
 			if p.err == nil && isSameRun && t.find(name) == nil {
 				p.name, p.run = name, was.run
 			}
@@ -86,7 +86,7 @@ func (t *topology) keepNames(former *topology) {
 // name must belong to a known member of the shard. When a primary dies, the Cluster goes on announcing its address. If an
 // unrelated server then takes that address, its new run_id would otherwise pass for a restart of the primary.
 func (c *Cluster) confirm(ctx context.Context, p primary, former *topology) (_ primary, err error) {
-	server := c.witnesses.of(p.runID)
+	server := c.witnesses.of(p.id.RunID)
 	isDirect := server != nil
 	if !isDirect { // the client reached a replica, which redirected the question; so ask that replica for the primary's name
 		if server, err = c.primaryOf(ctx, p.route); err != nil {
@@ -101,7 +101,7 @@ func (c *Cluster) confirm(ctx context.Context, p primary, former *topology) (_ p
 	isKnown := func(other primary) bool { return former != nil && former.find(other.name) != nil }
 	switch owner := own.ownerOf(wire.Slot(p.route)); {
 	case owner != nil && p.mayBeCalled(owner.name, former):
-		p.name, p.run = owner.name, wire.PrimaryRun(owner.name, p.runID)
+		p.name, p.run = owner.name, wire.PrimaryRun(owner.name, p.id.RunID)
 	case own.find(p.name) != nil: // the slot has moved
 	case slices.ContainsFunc(own.primaries, isKnown):
 		return p, errStaleSlots
@@ -148,5 +148,5 @@ func (c *Cluster) successorOf(info, key string) *redis.Client {
 	if p == nil || history == "" || wire.InfoField(p.info, "master_replid2") != history {
 		return nil
 	}
-	return c.witnesses.of(p.runID)
+	return c.witnesses.of(p.id.RunID)
 }

@@ -30,7 +30,7 @@ func (c *Cluster) datePromotions(ctx, life context.Context, t *topology) (latest
 	var dating []chan struct{}
 	c.promotions.mu.Lock()
 	maps.DeleteFunc(c.promotions.over, func(id string, _ clock.Instant) bool {
-		return !t.isDegraded() && !slices.ContainsFunc(up, func(p primary) bool { return wire.PromotionOf(p.info) == id })
+		return !t.isDegraded() && !slices.ContainsFunc(up, func(p primary) bool { return p.id.Promotion() == id })
 	})
 	c.promotions.mu.Unlock()
 	for _, p := range up {
@@ -58,7 +58,7 @@ func (c *Cluster) datePromotions(ctx, life context.Context, t *topology) (latest
 
 // promotionOf returns when the promotion of p was over, or zero if there was none that matters. One without a date is just over.
 func (c *Cluster) promotionOf(p primary) (over clock.Instant, isKnown bool) {
-	id := wire.PromotionOf(p.info)
+	id := p.id.Promotion()
 	if id == "" || wire.HasTag(c.cfg.Prefix) && !p.serves(wire.Slot(c.cfg.Prefix)) { // all locks are in the slot of that tag
 		return over, true
 	}
@@ -85,7 +85,7 @@ func (c *Cluster) datePromotion(ctx context.Context, p primary, heard clock.Inst
 		client = primary
 	}
 	send := func(commands ...[]any) ([]wire.Value, error) { return c.sender.SendBy(ctx, client, commands...) }
-	promotion, err := handshake.Promoted{Info: p.info, Heard: heard, Key: key, Send: send, MayList: c.showsPrimaries()}.Date()
+	promotion, err := handshake.Promoted{Identity: p.id, Heard: heard, Key: key, Send: send, MayList: c.showsPrimaries()}.Date()
 	if err == nil {
 		c.promotions.mu.Lock()
 		defer c.promotions.mu.Unlock()

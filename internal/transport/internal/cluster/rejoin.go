@@ -38,20 +38,19 @@ type sighting struct {
 	sent clock.Instant
 }
 
-// state returns the cluster_state that we add to INFO, to tell package guard whether p serves keys.
-// refusal is why p has rejected a test command with a key, or nil.
-func (p primary) state(refusal error) string {
+// service tells package guard whether p serves keys. refusal is why p has rejected a test command with a key, or nil.
+func (p primary) service(refusal error) wire.Service {
 	switch {
 	case refusal == nil:
-		return "ok"
+		return wire.ServesKeys
 	case refusal == errOnlyReads:
-		// With "fail", holders would be allowed longer to restore their keys, trusting rivals to wait until p has rejoined.
+		// With RefusesKeys, holders would be allowed longer to restore their keys, trusting rivals to wait until p has rejoined.
 		// But p may have rejoined already, because a known run gets this refusal without being tried (tryPrimaries).
-		return "reads"
+		return wire.ServesReads
 	case wire.IsLasting(refusal) && p.uptime() > rejoinSeconds: // the ACL, for example, refuses before p could say CLUSTERDOWN
-		return "unknown"
+		return wire.HidesService
 	}
-	return "fail"
+	return wire.RefusesKeys
 }
 
 // latestLoad describes a primary that was seen loading its data in the last rejoinSeconds, and so must still refuse keys. Of
@@ -60,7 +59,7 @@ func (p primary) state(refusal error) string {
 // The result is nil if there is no such primary.
 func (t *topology) latestLoad(refusal error, now clock.Instant) *slotdate.Load {
 	rejoining := slices.DeleteFunc(t.up(), func(p primary) bool {
-		return p.loading.run != wire.RunOf(p.info) || now.Since(p.loading.sent) > rejoinSeconds*time.Second
+		return p.loading.run != p.id.RunID || now.Since(p.loading.sent) > rejoinSeconds*time.Second
 	})
 	if len(rejoining) == 0 {
 		return nil

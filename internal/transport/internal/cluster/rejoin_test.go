@@ -44,7 +44,7 @@ func TestAPrimaryIsTriedWithAWriteInItsFirstSixMinutes(t *testing.T) {
 	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 		shards[0].FailPrefix("PEXPIRE", "ERR only reads are served")
 		for uptime, want := range map[string]error{"360": errOnlyReads, "361": nil} {
-			p := primary{route: wire.KeyIn(0), info: "uptime_in_seconds:" + uptime}
+			p := primary{route: wire.KeyIn(0), id: wire.ReadInfo("uptime_in_seconds:" + uptime)}
 			require.ErrorIs(t, c.tryWrite(t.Context(), p), want, uptime)
 		}
 	})
@@ -53,8 +53,8 @@ func TestAPrimaryIsTriedWithAWriteInItsFirstSixMinutes(t *testing.T) {
 // The guard may have missed the first greeting of a run, for example because its reply came too late to date the start.
 func TestAKnownRunThatWasNotTriedDoesNotClaimToTakeWrites(t *testing.T) {
 	withHandOver(t, func(t *testing.T, h *handOver) {
-		run := greet(t, h.Cluster).Greeting.Identity.Run()
+		run := greet(t, h.Cluster).Greeting.Identity.RunID
 		h.cfg.KnownRun = func() string { return run }
-		require.Equal(t, "reads", wire.InfoField(greet(t, h.Cluster).Greeting.Identity.Server.Text, "cluster_state"))
+		require.Equal(t, wire.ServesReads, greet(t, h.Cluster).Greeting.Identity.Service)
 	})
 }

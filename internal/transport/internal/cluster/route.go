@@ -56,7 +56,7 @@ func (c *Cluster) runAndRoleOf(ctx context.Context, key string) (wire.Value, err
 	if c.showsPrimaries() && !c.takesOneSection.Load() {
 		info, err := c.infoOf(ctx, key, runAndRole)
 		isRefused := info.Kind == wire.Failure && !wire.IsPassing(info.Err())
-		isPartial := err == nil && wire.InfoField(info.Text, "role") == ""
+		isPartial := err == nil && wire.RoleOf(info.Text) == wire.Untold
 		if !isRefused && !isPartial {
 			return info, err
 		}
@@ -87,7 +87,7 @@ func (c *Cluster) infoOf(ctx context.Context, key string, q infoQuestion) (wire.
 		}
 	}
 	// The client's outdated map of slots has led to a replica. Unlike INFO, a script with a key is redirected to the primary.
-	if wire.IsReplicasInfo(reply.Text) {
+	if wire.RoleOf(reply.Text) == wire.Replica {
 		c.reload()
 		if redirected, err := c.sender.Ask(ctx, c.sender.Client, script); err == nil {
 			return redirected, nil

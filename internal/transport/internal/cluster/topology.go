@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
@@ -31,8 +30,8 @@ type primary struct {
 	slots []redis.ClusterSlot // never empty
 	route string              // a key in one of the primary's slots, with which a command is routed to this primary
 	run   string              // name and run_id; while the primary is down, the value from the previous topology
-	runID string              // the server's own name for its run, if the primary is up
 	info  string              // the primary's reply to INFO, if the primary is up
+	id    wire.Identity       // what that reply says
 	err   error               // why the primary is down; nil if it is up
 
 	loading sighting // when the server was last seen loading its data; later topologies inherit this
@@ -52,16 +51,17 @@ func (p *primary) ranges() (ranges []slotdate.Range) {
 // describe stores a reply to INFO in p, along with the run that the reply names. It returns an error instead if the
 // reply does not come from a working primary.
 func (p *primary) describe(info string) error {
+	id := wire.ReadInfo(info)
 	switch {
-	case wire.InfoField(info, "loading") == "1":
+	case id.Loading:
 		return errLoading
-	case wire.IsReplicasInfo(info):
+	case id.Role == wire.Replica:
 		return errStaleSlots
-	case wire.RunOf(info) == "":
+	case id.RunID == "":
 		return errNoRunID
 	}
-	p.info, p.runID = info, wire.RunOf(info)
-	p.run = wire.PrimaryRun(p.name, p.runID)
+	p.info, p.id = info, id
+	p.run = wire.PrimaryRun(p.name, id.RunID)
 	return nil
 }
 
@@ -82,10 +82,7 @@ func (p primary) isStill(info string) bool {
 	return p.describe(info) == nil && p.run == run
 }
 
-func (p primary) uptime() int {
-	seconds, _ := strconv.Atoi(wire.InfoField(p.info, "uptime_in_seconds"))
-	return seconds + int(wire.ExtraUptime(p.info))
-}
+func (p primary) uptime() int64 { return p.id.Uptime + wire.ExtraUptime(p.info) }
 
 // topology holds the primaries that one discovery has found behind a client that spreads keys over several servers.
 //
@@ -152,7 +149,7 @@ func (t *topology) indexOfOwner(slot int) int {
 }
 
 func (t *topology) indexOfRun(runID string) int {
-	return slices.IndexFunc(t.primaries, func(p primary) bool { return p.err == nil && p.runID == runID })
+	return slices.IndexFunc(t.primaries, func(p primary) bool { return p.err == nil && p.id.RunID == runID })
 }
 
 func (t *topology) up() []primary {
@@ -175,7 +172,7 @@ func (t *topology) check() error {
 	var failures []error
 	reached := make(map[string]bool)
 	for _, p := range t.primaries {
-		switch runID := p.runID; {
+		switch runID := p.id.RunID; {
 		case p.err != nil:
 			failures = append(failures, p.err)
 		case reached[runID]:
@@ -224,52 +221,34 @@ func (t *topology) youngest() primary {
 // uptime is that of the youngest primary. So a restart or a failover of any primary looks like a restart of that server, but a
 // slot that moves with its keys changes nothing. refusal is the youngest primary's error for a command with a key, or nil.
 func (t *topology) identity(refusal error) wire.Identity {
-	id := wire.Identity{
-		Server:      sectionsOf(t.youngest().info, "Server", "Persistence"), // no more, because it is parsed with each vote
-		Replication: t.replication(),
-	}
-	// If a field appears twice in INFO, the last value counts, so appending a field overrides it.
-	id.Server.Text += "\r\nrun_id:" + runOf(t.primaries) + "\r\nprocess_id:\r\n"
-	if id.InClusterMode() {
-		id.Server.Text += "cluster_state:" + t.youngest().state(refusal) + "\r\n"
+	youngest := t.youngest()
+	id := youngest.id
+	id.RunID, id.History = runOf(t.primaries), t.history()
+	id.WasReplica, id.HasReplica = false, false // promotions.go dates the promotion of each primary
+	if id.Mode == wire.ClusterMode {
+		id.Service = youngest.service(refusal)
 	}
 	return id
 }
 
-// replication returns the reply to INFO replication of the server that the cluster poses as. Its master_replid changes with each
-// start or promotion of a primary, and is missing while a primary is down.
-func (t *topology) replication() wire.Value {
+// history returns that of the server which the cluster poses as. It changes with each start or promotion of a primary, and is ""
+// while a primary is down.
+func (t *topology) history() string {
 	var ids []string
 	for _, p := range t.up() {
-		if code := wire.CodeOf(p.info); code != "" {
-			ids = append(ids, p.runID+code)
+		if code := p.id.Code(); code != "" {
+			ids = append(ids, p.id.RunID+code)
 		}
 	}
-	text := "role:" + wire.InfoField(t.youngest().info, "role")
-	if len(ids) == len(t.primaries) {
-		slices.Sort(ids)
-		text += fmt.Sprintf("\r\nmaster_replid:%x", sha256.Sum256([]byte(strings.Join(ids, ","))))
+	if len(ids) < len(t.primaries) {
+		return ""
 	}
-	return wire.Value{Kind: wire.Text, Text: text}
-}
-
-// sectionsOf returns a reply to INFO with only these sections, and any lines before the first.
-func sectionsOf(info string, names ...string) wire.Value {
-	var text strings.Builder
-	isWanted := true
-	for line := range strings.Lines(info) {
-		if name, isHeading := strings.CutPrefix(line, "# "); isHeading {
-			isWanted = slices.Contains(names, strings.TrimSpace(name))
-		}
-		if isWanted {
-			text.WriteString(line)
-		}
-	}
-	return wire.Value{Kind: wire.Text, Text: text.String()}
+	slices.Sort(ids)
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(ids, ","))))
 }
 
 func (t *topology) has(info string) bool {
-	return !wire.IsReplicasInfo(info) && t.indexOfRun(wire.RunOf(info)) >= 0
+	return wire.RoleOf(info) != wire.Replica && t.indexOfRun(wire.RunOf(info)) >= 0
 }
 
 // outageOf returns the error for a command about a key whose primary is down, and otherwise nil.

@@ -24,7 +24,7 @@ func topologyOf(former *topology, low, high string, runIDs map[string]string) *t
 }
 
 func TestAFailoverChangesTheRunOfAClusterOnlyWhenTheSuccessorAnswers(t *testing.T) {
-	runOf := func(t *topology) string { return wire.RunOf(t.identity(nil).Server.Text) }
+	runOf := func(t *topology) string { return t.identity(nil).RunID }
 	healthy := topologyOf(nil, "a", "b", map[string]string{"a": "1", "b": "2"})
 	crashed := topologyOf(healthy, "a", "b", map[string]string{"a": "1"})
 	listed := topologyOf(crashed, "a", "c", map[string]string{"a": "1"})

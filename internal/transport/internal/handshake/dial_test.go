@@ -39,7 +39,7 @@ func TestAGreetingTellsWhoTheServerIsAndLeavesTheLoginOutOfItsRoundTrip(t *testi
 		socket, err := d.Dial(t.Context(), time.Second)
 		require.NoError(t, err)
 		defer socket.HangUp()
-		require.Contains(t, socket.Greeting.Identity.Run(), server.RunID())
+		require.Contains(t, socket.Greeting.Identity.RunID, server.RunID())
 		require.Equal(t, wire.Loaded, socket.Greeting.Scripting)
 		require.Equal(t, 100*time.Millisecond, socket.Greeting.RoundTrip.Round(100*time.Millisecond))
 

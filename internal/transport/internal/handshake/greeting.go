@@ -70,16 +70,16 @@ func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 	}
 	heard := g.Pulse.Moment()
 	result.RoundTrip = heard.Latency(result.Asked)
-	result.Identity = wire.Identity{Server: replies[0], Persistence: replies[1], Replication: replies[2]}
+	result.Identity = wire.ReadIdentity(replies[0], replies[1], replies[2])
 	// Without the restart guard, the run_id is not needed, so a failed INFO fails the greeting only if it is known to be temporary.
 	if doubt := result.Identity.Doubt(); doubt != nil && (!g.Trusted || wire.IsPassing(doubt)) {
 		return &wire.Unreached{Err: doubt}
 	}
-	if result.Identity.IsSentinel() && g.Settings != nil {
+	if result.Identity.Mode == wire.SentinelMode && g.Settings != nil {
 		return g.sentinelError(send)
 	}
 	if !g.Trusted {
-		if err := g.readDefaultSections(send, replies[3], isPlain, result); err != nil {
+		if err := g.readDefaultSections(send, replies[:4], isPlain, result); err != nil {
 			return err
 		}
 	}
@@ -94,12 +94,12 @@ func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 	return g.datePromotion(send, result, heard.Clock)
 }
 
-// readDefaultSections takes the reply for the default sections. A proxy may know only some sections by name. So if INFO default
-// lacks the role, plain INFO is asked too, and once the server has answered that, later greetings ask only plain INFO. The default
-// sections stand in for INFO replication if they alone tell the role.
-func (g *Greeter) readDefaultSections(send SendFunc, reply wire.Value, isPlain bool, result *Greeting) error {
-	id := &result.Identity
-	if !isPlain && wire.InfoField(reply.Text, "role") == "" && !id.IsMiniredis() {
+// readDefaultSections takes the replies to a greeting's four INFO, of which the last has the default sections. A proxy may know
+// only some sections by name. So if INFO default lacks the role, plain INFO is asked too, and once the server has answered that,
+// later greetings ask only plain INFO. The default sections stand in for INFO replication if they alone tell the role.
+func (g *Greeter) readDefaultSections(send SendFunc, infos []wire.Value, isPlain bool, result *Greeting) error {
+	id, reply := &result.Identity, infos[3]
+	if !isPlain && wire.RoleOf(reply.Text) == wire.Untold && !id.IsMiniredis() {
 		replies, err := send(wire.InfoPlain)
 		if err != nil {
 			return err
@@ -110,9 +110,9 @@ func (g *Greeter) readDefaultSections(send SendFunc, reply wire.Value, isPlain b
 	if reply.Err() == nil {
 		result.Info = reply.Text
 	}
-	result.NeedsSection = id.IsMiniredis() || result.Info == "" && !wire.IsPassing(reply.Err()) && id.Role() != ""
-	if id.Role() == "" && wire.InfoField(result.Info, "role") != "" {
-		id.Replication = reply
+	result.NeedsSection = id.IsMiniredis() || result.Info == "" && !wire.IsPassing(reply.Err()) && id.Role != wire.Untold
+	if id.Role == wire.Untold && wire.RoleOf(result.Info) != wire.Untold {
+		*id = wire.ReadIdentity(infos[0], infos[1], reply)
 	}
 	return nil
 }

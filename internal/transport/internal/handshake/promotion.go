@@ -20,7 +20,7 @@ import (
 
 // Promotion is a server's change from a replica to a primary.
 type Promotion struct {
-	ID   string        // see wire.PromotionOf; "" if the server was never promoted
+	ID   string        // see wire.Identity.Promotion; "" if the server was never promoted
 	Over clock.Instant // when it was over, at the latest; zero if there was none, or if no Locker can ever date it
 }
 
@@ -38,7 +38,7 @@ type Promotions struct {
 
 // Postpone takes a promotion for just over, and leaves its record to [Promotions.CatchUp].
 func (p *Promotions) Postpone(s Promoted) {
-	p.latest.Store(&Promotion{ID: wire.PromotionOf(s.Info), Over: s.Heard})
+	p.latest.Store(&Promotion{ID: s.History, Over: s.Heard})
 	p.undated.Store(&s)
 }
 
@@ -49,12 +49,12 @@ func (p *Promotions) CatchUp(met Promotion, ask func(args []any, heed func(wire.
 	if latest == nil || latest.ID != met.ID { // a trial connection has greeted another server
 		return met
 	}
-	if s := p.undated.Swap(nil); s != nil && wire.PromotionOf(s.Info) == met.ID {
+	if s := p.undated.Swap(nil); s != nil && s.History == met.ID {
 		ask([]any{"get", s.Key}, func(reply wire.Value) {
 			if recorded, ok := s.readRecord(reply); ok {
 				p.latest.CompareAndSwap(latest, &recorded)
 			} else if reply.Err() == nil {
-				ask(s.record(uptimeIn(s.Info)), func(wire.Value) {})
+				ask(s.record(s.Uptime), func(wire.Value) {})
 			}
 		})
 	}
@@ -64,7 +64,7 @@ func (p *Promotions) CatchUp(met Promotion, ask func(args []any, heed func(wire.
 // datePromotion sets result.Promotion, if the greeting has found a promoted server. heard is when that has answered.
 func (g *Greeter) datePromotion(send SendFunc, result *Greeting, heard clock.Instant) (err error) {
 	server, known := g.Promoted(&result.Identity, heard), g.Promotions
-	id := wire.PromotionOf(server.Info)
+	id := server.Promotion()
 	if id == "" || g.Trusted {
 		return nil
 	}
@@ -87,13 +87,13 @@ func (g *Greeter) datePromotion(send SendFunc, result *Greeting, heard clock.Ins
 
 // Promoted returns the server that has told this identity at heard.
 func (g *Greeter) Promoted(id *wire.Identity, heard clock.Instant) Promoted {
-	return Promoted{Info: id.Server.Text + "\r\n" + id.Replication.Text, Heard: heard, Key: g.Prefix + wire.FailoverKey}
+	return Promoted{Identity: *id, Heard: heard, Key: g.Prefix + wire.FailoverKey}
 }
 
 // Promoted is a server that has told that it was promoted.
 type Promoted struct {
-	Info    string        // its reply to INFO, with the sections server and replication
-	Heard   clock.Instant // when that reply had arrived
+	wire.Identity
+	Heard   clock.Instant // when it had told that
 	Key     string        // of its record
 	Send    SendFunc
 	MayList bool // all commands of a pipeline reach the same server
@@ -101,7 +101,7 @@ type Promoted struct {
 
 // Date reads the server's record, or else stores one. It takes up to three round trips, and fails only if the server does not answer.
 func (s Promoted) Date() (Promotion, error) {
-	id := wire.PromotionOf(s.Info)
+	id := s.History
 	found, err := s.ask([]any{"get", s.Key})
 	if err != nil {
 		return Promotion{}, err
@@ -116,7 +116,7 @@ func (s Promoted) Date() (Promotion, error) {
 			refusal = found[0].Err()
 		}
 	}
-	if wire.IsLasting(refusal) && !isListed && strings.Contains(s.Info, ",state=online") {
+	if wire.IsLasting(refusal) && !isListed && s.HasReplica {
 		// Each new process would find this promotion just over, and it shows for as long as the server has a replica.
 		return Promotion{ID: id}, err
 	}
@@ -125,10 +125,10 @@ func (s Promoted) Date() (Promotion, error) {
 
 // readRecord returns the promotion as a record dates it. ok is false unless the reply is a record of this promotion.
 func (s Promoted) readRecord(reply wire.Value) (_ Promotion, ok bool) {
-	id := wire.PromotionOf(s.Info)
+	id := s.History
 	text, isOfThis := strings.CutPrefix(reply.Text, id+" ")
 	over, err := strconv.ParseInt(text, 10, 64)
-	if !isOfThis || err != nil || over < 0 || over > uptimeIn(s.Info) {
+	if !isOfThis || err != nil || over < 0 || over > s.Uptime {
 		return Promotion{}, false
 	}
 	return Promotion{id, s.after(over)}, true
@@ -141,7 +141,7 @@ var replicaAge = regexp.MustCompile(`(?m) age=(\d+) .* cmd=replconf\b`)
 // dateByReplicas returns an uptime at which the promotion was over. A promotion disconnects all replicas, so it is older than the
 // connection of each. isListed is false if the server does not show those.
 func (s Promoted) dateByReplicas() (over int64, isListed bool, err error) {
-	over = uptimeIn(s.Info)
+	over = s.Uptime
 	if !s.MayList {
 		return over, false, nil
 	}
@@ -150,10 +150,10 @@ func (s Promoted) dateByReplicas() (over int64, isListed bool, err error) {
 	if err != nil || replies[0].Kind != wire.Text {
 		return over, false, err
 	}
-	if wire.PromotionOf(replies[2].Text) == wire.PromotionOf(s.Info) && wire.RunOf(replies[1].Text) == wire.RunOf(s.Info) {
+	if now := wire.ReadIdentity(replies[1], wire.Value{}, replies[2]); now.History == s.History && now.RunID == s.RunID {
 		for _, match := range replicaAge.FindAllStringSubmatch(replies[0].Text, -1) {
 			age, _ := strconv.ParseInt(match[1], 10, 32)
-			over = min(over, max(0, uptimeIn(replies[1].Text)-age+1))
+			over = min(over, max(0, now.Uptime-age+1))
 		}
 	}
 	return over, true, nil
@@ -169,19 +169,11 @@ func (s Promoted) ask(commands ...[]any) ([]wire.Value, error) {
 }
 
 func (s Promoted) record(over int64) []any {
-	return []any{"set", s.Key, fmt.Sprintf("%s %d", wire.PromotionOf(s.Info), over)}
+	return []any{"set", s.Key, fmt.Sprintf("%s %d", s.History, over)}
 }
 
 // after returns when the server's uptime has grown beyond this one, or will. The uptime grows with each full second of the time
 // of day. All Lockers must find the same instant, or instances that wait with the same tick would run it one after the other.
 func (s Promoted) after(uptime int64) clock.Instant {
-	const longest = 10 * 365 * 24 * 60 * 60 // far from an overflow
-	micros, _ := strconv.ParseInt(wire.InfoField(s.Info, "server_time_usec"), 10, 64)
-	seconds := min(uptimeIn(s.Info)-uptime, longest) - 1
-	return s.Heard.Add(-time.Duration(seconds)*time.Second - time.Duration(max(0, micros)%1e6)*time.Microsecond)
-}
-
-func uptimeIn(info string) int64 {
-	seconds, _ := strconv.ParseInt(wire.InfoField(info, "uptime_in_seconds"), 10, 64)
-	return max(0, seconds)
+	return s.Heard.Add(-time.Duration(s.Uptime-uptime-1)*time.Second - s.Fraction)
 }

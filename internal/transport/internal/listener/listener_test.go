@@ -33,7 +33,7 @@ func newRig(t *testing.T) *rig {
 	n := node.Open(node.Options{
 		Timeout: time.Second, Clock: clock.Now, Pulse: pulse.New(clock.Now), Chance: chance.Runtime{},
 		Scripts: []wire.Script{script}, Release: script, Closed: net.ErrClosed,
-		Hooks: node.Hooks{Met: func(string, error, clock.Instant, clock.Instant) (bool, error) { return true, nil }, Introduced: func() {}},
+		Hooks: node.Hooks{Met: func(wire.Identity, clock.Instant) (bool, error) { return true, nil }, Introduced: func() {}},
 	}, settings)
 	client := handshake.NewSubscriber(settings)
 	r.Listener = &Listener{

@@ -14,12 +14,12 @@ import (
 const sampleTimeouts = 3
 
 // Sample finds out which servers new connections reach. It opens n connections and one subscription, and returns the
-// connections' replies to INFO server, the reason if all connections have failed, and otherwise the error of the
+// run_ids of their servers, the reason if all connections have failed, and otherwise the error of the
 // subscription. It leaves out results that have not arrived within three node timeouts or before ctx ends. If the node's
 // client hides its connections, Sample only subscribes.
 //
 // The connections are closed in the background, because a dialer may ignore its ctx.
-func (s *Listener) Sample(ctx context.Context, n int) (infos []string, connect, subscribe error) {
+func (s *Listener) Sample(ctx context.Context, n int) (runIDs []string, connect, subscribe error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if s.Node.Opaque() {
@@ -35,12 +35,12 @@ func (s *Listener) Sample(ctx context.Context, n int) (infos []string, connect, 
 	defer limit.Stop()
 	var failures []error
 	for ctx.Err() == nil {
-		if len(infos)+len(failures) == n && subscribed == nil {
+		if len(runIDs)+len(failures) == n && subscribed == nil {
 			break
 		}
 		select {
-		case info := <-told:
-			infos = append(infos, info)
+		case runID := <-told:
+			runIDs = append(runIDs, runID)
 		case err := <-failed:
 			failures = append(failures, err)
 		case subscribe = <-subscribed:
@@ -58,10 +58,10 @@ func (s *Listener) Sample(ctx context.Context, n int) (infos []string, connect, 
 	case n == 0 && (cause == "auth" || cause == "tls"): // the subscription was the only new connection
 		return nil, wire.Explain(subscribe), nil
 	}
-	return infos, nil, subscribe
+	return runIDs, nil, subscribe
 }
 
-// visit opens a new connection, and sends the server's reply to INFO server on the channel told, or the error on the
+// visit opens a new connection, and sends the server's run_id on the channel told, or the error on the
 // channel failed. The connection stays open until ctx ends, so that a load balancer that counts connections chooses another
 // server for the next connection.
 func (s *Listener) visit(ctx context.Context, told chan<- string, failed chan<- error) {
@@ -73,7 +73,7 @@ func (s *Listener) visit(ctx context.Context, told chan<- string, failed chan<- 
 		return
 	}
 	defer c.HangUp()
-	told <- c.Greeting.Identity.Server.Text
+	told <- c.Greeting.Identity.RunID
 	<-ctx.Done()
 }
 

@@ -159,12 +159,12 @@ func (c *Client) greet(ctx context.Context, past History) (*Link, error) {
 		return c.greetCluster(ctx)
 	}
 	single, err := c.greetServer(ctx)
-	if err != nil || !single.Greeting.Identity.InClusterMode() {
+	if err != nil || single.Greeting.Identity.Mode != wire.ClusterMode {
 		return single, err
 	}
 	link, err := c.greetCluster(ctx)
 	_, isOneServer := c.sender.Client.(*redis.Client)
-	discoveryRefused := err == nil && link.Greeting.Identity.Server.Kind == wire.Failure
+	discoveryRefused := err == nil && link.Greeting.Identity.Err != nil
 	if isOneServer && discoveryRefused {
 		link.Close() // a *redis.Client talks to only one server, so it can do without the discovery
 		return single, nil

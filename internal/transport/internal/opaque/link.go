@@ -43,6 +43,11 @@ func (l *Link) Send(ctx context.Context, commands [][]any, callers []Caller) ([]
 // IsCluster reports whether the keys of several locks may lie on different servers.
 func (l *Link) IsCluster() bool { return l.cluster != nil }
 
+// ClusterIdentity is [cluster.Link.Identity]. The Link must lead to a cluster.
+func (l *Link) ClusterIdentity(withHistory bool) wire.Identity {
+	return l.cluster.Identity(withHistory)
+}
+
 // IsLeftOver is [cluster.Link.IsLeftOver]. It returns false for one server.
 func (l *Link) IsLeftOver(reply wire.Value) bool {
 	return l.cluster != nil && l.cluster.IsLeftOver(reply)
