@@ -77,8 +77,7 @@ const longPause = 65 * time.Second
 func (l *Locker) wayOut(r guard.Request, lasts time.Duration) string {
 	switch codes, isDenied := l.nodes.CodesToDeclare(r); {
 	case isDenied && l.isAfterFailover(r): // the record of the failover is denied too
-		return fmt.Sprintf("; it may begin anew in each process until you allow this user the keys %s*",
-			wire.Printable(l.cfg.prefix+wire.GreetingKey))
+		return l.adviceOnRecord()
 	case lasts > longPause && codes != nil:
 		return l.offerDeclaration(codes, isDenied)
 	}
@@ -86,6 +85,14 @@ func (l *Locker) wayOut(r guard.Request, lasts time.Duration) string {
 		return l.adviceForTests()
 	}
 	return ""
+}
+
+func (l *Locker) adviceOnRecord() string {
+	advice := "; it may begin anew in each process until you allow this user the keys " + wire.Printable(l.cfg.prefix+wire.GreetingKey) + "*"
+	if l.cfg.isAdapter {
+		return advice
+	}
+	return fmt.Sprintf("%s, or move the start that all its keys share, such as shop: in ~shop:*, into %v", advice, phrase.KeyPrefix)
 }
 
 func (l *Locker) offerDeclaration(codes []string, isDenied bool) string {

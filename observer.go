@@ -194,19 +194,8 @@ func (l *Locker) hooksOf(n *nodeset.Node) (h nodeset.Hooks) {
 			o.log.Info("redlock: node up", "node", n.Name, "down", down)
 		}
 	}
-	h.NoSentinel = func(err error) {
-		if err != nil {
-			o.log.Warn("redlock: the node's Sentinels have failed, so a failover would go unnoticed", "node", n.Name, "error", err)
-		} else {
-			o.log.Info("redlock: a Sentinel names the primary again", "node", n.Name)
-		}
-	}
 	h.Moved = func(host string) {
 		o.log.Warn("redlock: node moved: its host name leads to another server", "node", n.Name, "host", host)
-	}
-	h.Unguarded = func(why error) {
-		o.log.Warn("redlock: the node's restarts go unnoticed, so it may grant a lock that is still held: "+
-			"use a server whose INFO has a run_id, or persist every write", "node", n.Name, "error", why)
 	}
 	h.Wake = func(message string) { l.lines.Wake(n.Index, message) }
 	h.Missed = func() { l.lines.WakeAll(n.Index) }

@@ -215,9 +215,9 @@ const (
 // In a Cluster, the guard withholds only the votes on slots that may have lost keys. After a failover, the window counts
 // from when the Locker meets the new server. The manual has the [details and the limits].
 //
-// The guard recognises a node by the run_id in INFO. If a node knows INFO but has never told a run_id, its votes count
-// all the same; NodeStats.Unguarded, the log and Check report that. Any other node has no vote until it tells it. That
-// includes a node whose INFO is renamed, or denied to its user. Nor does a server vote while it is [about to evict] locks.
+// The guard recognises a node by the run_id in INFO, so a node has no vote until it tells one. That includes a node whose
+// INFO is renamed, or denied to its user. Only miniredis, for tests, votes without one. Nor does a server vote while it
+// is [about to evict] locks.
 //
 // [details and the limits]: https://github.com/redlock-go/redlock/blob/main/docs/safety.md#restarts
 // [about to evict]: https://github.com/redlock-go/redlock/blob/main/docs/safety.md#eviction

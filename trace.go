@@ -185,7 +185,7 @@ type Stats struct {
 
 // NodeStats is a snapshot of one node.
 //
-// A node is up unless it is unreachable, refuses every lock, lacks or denies INFO, has begun to hide its
+// A node is up unless it is unreachable, refuses every lock, lacks or denies INFO, does not tell its
 // run_id, is loading its data, is about to evict locks, is the same server as another node, or has taken the node timeout
 // for its latest answer. With GuardOff, eviction does not count, and INFO and loading count only if a lock is refused. A
 // node is up during the first contact, and while it is too young to vote.
@@ -202,10 +202,10 @@ type NodeStats struct {
 	Restarts  int           // seen since the Locker was made
 	Polling   string        // why the latest callers that waited at this node could not be woken; "" if they could
 	LostTime  time.Duration // by how much a key was last found to expire too early on this node alone
-	Unguarded string        // why its restarts go unnoticed, although it votes; "" if it tells its run_id
+	Unguarded string        // why its restarts go unnoticed, although it votes, as with GuardOff; otherwise ""
 
-	// NoSentinel says why no Sentinel of a redis+sentinel:// URL names the primary, and is "" otherwise. An open
-	// connection then goes on, so the node may be Up, but a failover would go unnoticed.
+	// NoSentinel says why no Sentinel of a redis+sentinel:// URL names the primary, and is "" otherwise. The node is then
+	// not Up, or will not be after its next command.
 	NoSentinel string
 }
 

@@ -126,7 +126,7 @@ func (s *survey) hasReplicas(f *facts) remark {
 	rights := ""
 	switch {
 	case len(missing) == 2:
-		rights = "; new clients cannot date a failover, and may take a lost key: give the user " + strings.Join(missing, " and ")
+		rights = "; after a failover, each new client waits for a TTL: give the user " + strings.Join(missing, " and ")
 	case len(missing) == 1:
 		rights = "; new clients may wait longer than needed after a failover: give the user " + missing[0]
 	}

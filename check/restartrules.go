@@ -119,6 +119,6 @@ func (s *survey) guardsAnswer(f *facts) string {
 	case s.GuardBrief:
 		return fmt.Sprintf("it votes after 2s (%v), which holders have to restore their keys", phrase.GuardBrief)
 	}
-	return fmt.Sprintf("it has no vote until it has run for one TTL (or %v); "+
+	return fmt.Sprintf("it has no vote until it has run for one TTL (or %v), unless it is declared intact; "+
 		"that ends by itself, but find out why it restarted unless it is new", phrase.MaxTTL)
 }

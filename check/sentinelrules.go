@@ -31,6 +31,7 @@ func (f *facts) whyUnreachable() string {
 	text := cleanError(f.Err)
 	switch {
 	case !errors.Is(f.Err, wire.ErrNoAnswer), errors.Is(f.Err, wire.ErrSlowLogin), wire.BlamesNameServer(f.Err):
+	case slices.ContainsFunc(f.sentinels, func(t transport.SentinelTrial) bool { return t.Err != nil }): // see sentinel-failed
 	case f.Persistence == fsyncAlways: // so it has answered the questions before the first write
 		text += " (check how long its disk takes for an fsync, and the network's MTU)"
 	default:
@@ -58,13 +59,11 @@ func (s *survey) sentinelFailed(f *facts) remark {
 	case len(faults) == 0:
 		return remark{}
 	case !f.lacksSentinel():
-		return warning("Sentinel %s; the others name the primary, but a failover may be noticed later or not at all",
-			faults)
+		return warning("Sentinel %s; the others name the primary, but locks stop while most Sentinels of the set are silent", faults)
 	case errors.Is(f.Err, wire.ErrNoSentinel): // the finding unreachable tells of them
 		return remark{}
 	}
-	return critical("Sentinel %s; new clients cannot find the primary, and a failover may go unnoticed",
-		faults)
+	return critical("Sentinel %s; locks stop while no Sentinel names the primary", faults)
 }
 
 func (s *survey) sentinelsDisagree(f *facts) remark {

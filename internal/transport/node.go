@@ -30,10 +30,9 @@ type Node struct {
 // Hooks report the events of a Node.
 type Hooks struct {
 	node.Hooks
-	NoSentinel func(err error)      // no Sentinel names the primary; called with nil when a Sentinel does again
-	Wake       func(message string) // a wake-up has arrived
-	Missed     func()               // wake-ups may have been lost
-	Polling    func(cause error)    // the node cannot wake waiters; called once
+	Wake    func(message string) // a wake-up has arrived
+	Missed  func()               // wake-ups may have been lost
+	Polling func(cause error)    // the node cannot wake waiters; called once
 }
 
 // NewNode creates a node and its listener, but starts neither. The listener receives wake-ups on channel until ctx ends.
@@ -44,7 +43,6 @@ func (e Endpoint) NewNode(ctx context.Context, options node.Options, channel str
 	if e.sentinels != nil {
 		n.Sentinels, n.OwnClient = e.sentinels, e.sentinels
 		options.Explain = func(err error) error { return lookUps.Explain(e.sentinels.Explain(err)) }
-		e.sentinels.OnOutage(hooks.NoSentinel)
 	}
 	var commander *node.Node
 	subscriber := e.Client

@@ -40,7 +40,7 @@ type Identity struct {
 	Role       Role
 	History    string        // the master_replid, which each start and each promotion draws anew
 	WasReplica bool          // it has had another history before; a primary that has loaded a snapshot can look the same
-	HasReplica bool          // a replica is online
+	HasReplica bool          // a replica is connected
 	Promoted   clock.Instant // since when it is the primary, at the latest, if it was promoted; INFO does not tell that
 }
 
@@ -133,18 +133,19 @@ func (id *Identity) readReplication(info string) {
 		id.History = strings.Clone(history)
 	}
 	id.WasReplica = strings.Trim(InfoField(info, "master_replid2"), "0") != ""
-	id.HasReplica = strings.Contains(info, ",state=online")
+	id.HasReplica = InfoNumber(info, "connected_slaves") > 0
 }
 
-// RoleOf returns the role in a reply to INFO.
+// RoleOf returns the role in a reply to INFO. An unknown role counts as a replica's, because other servers may take writes
+// too, as with KeyDB's active-replica.
 func RoleOf(info string) Role {
 	switch InfoField(info, "role") {
 	case "":
 		return Untold
-	case "slave":
-		return Replica
+	case "master", "primary":
+		return Primary
 	}
-	return Primary
+	return Replica
 }
 
 // InfoNumber returns a field of INFO, or 0 if that is missing, negative or not a number.

@@ -55,10 +55,9 @@ func (n *Node) IsAboutToEvict(key string) bool {
 // Identity returns what is known of the node's present run.
 func (n *Node) Identity() *guard.Identity { return n.guard.Identity(n.Index) }
 
-// Unguarded returns why the node's restarts go unnoticed. It returns nil if the node has reported its run_id, or may
-// still do so.
+// Unguarded returns why the node's restarts go unnoticed, although it votes. It returns nil for any other node.
 func (n *Node) Unguarded() error {
-	if why := n.hidden.Load(); why != nil && n.Identity().Runs == 0 {
+	if why := n.hidden.Load(); why != nil && n.Identity().Runs == 0 && n.guard.Denial(n.Index) == nil {
 		return *why
 	}
 	return nil
@@ -114,23 +113,27 @@ func newNode(s *Set, i int, e transport.Endpoint) *Node {
 	return n
 }
 
-// identify takes the node's answer to INFO, which was sent at sent. This is where a restart is noticed.
-// identify returns false if the node is able to identify itself, but this reply does not settle who it is. The node's
-// grants then do not count until a later reply does, and unfit says why, if the server is to blame. A node that has never
-// reported a run_id, and never will, votes without the restart guard, unless it refuses INFO altogether.
+// identify takes the node's answer to INFO, which was sent at sent. This is where a restart is noticed. identify returns false
+// if this reply does not settle who the node is. The node's grants then do not count until a later reply does, and unfit says
+// why, if the server is to blame.
 func (s *Set) identify(n *Node, info wire.Identity, sent clock.Instant) (told bool, unfit error) {
 	known, err, promoted := n.Identity().Runs > 0, info.Err, info.Promoted
+	hidesForGood := !known && info.RunID == "" && info.Doubt() == nil
 	if !s.Guard.Off {
-		unfit = denialIn(err)
+		unfit = denialIn(err, hidesForGood && !info.IsMiniredis())
 	}
 	if s.Guard.SetDenial(n.Index, unfit); unfit != nil {
 		return false, unfit
 	}
-	hidesForGood := !known && wire.IsLasting(err)
-	if wire.IsAboutKey(err) && !hidesForGood { // INFO needs a key in a Cluster, and only the first lock may show an allowed key
+	if hidesForGood { // the guard is off, or this is a test
+		n.hidden.Store(new(whyNoRunID(err)))
+		s.Guard.Met(n.Index, wire.Identity{}, sent, s.Now())
+		return true, nil
+	}
+	if wire.IsAboutKey(err) { // INFO needs a key in a Cluster, and only the first lock may show an allowed key
 		return false, nil
 	}
-	if err != nil && !hidesForGood {
+	if err != nil {
 		return false, fmt.Errorf("its votes do not count until it answers INFO again: %w", wire.Explain(err))
 	}
 	if s.Now().Since(sent) > max(time.Second, s.cfg.Timeout) && n.Identity().RunID() != info.RunID {
@@ -146,9 +149,6 @@ func (s *Set) identify(n *Node, info wire.Identity, sent clock.Instant) (told bo
 		info.Promoted = clock.Later(info.Promoted, promoted)
 	}
 	started := s.Guard.Met(n.Index, info, sent, s.Now())
-	if !known && info.RunID == "" {
-		s.noteHidden(n, err)
-	}
 	if started || n.Restoring.Load() > 0 {
 		s.readBeforeLateRestores(n)
 	}
@@ -158,32 +158,29 @@ func (s *Set) identify(n *Node, info wire.Identity, sent clock.Instant) (told bo
 	switch {
 	case info.Loading:
 		return false, guard.ErrLoading
-	case known && info.RunID == "":
+	case info.RunID == "":
 		return false, guard.ErrSilent
 	}
 	return true, nil
 }
 
-// denialIn returns why a node has no vote if err says that it refuses to be asked who it is, and otherwise nil.
-func denialIn(err error) error {
+// denialIn returns why a node has no vote if err says that it refuses to be asked who it is, or if it lacks a run_id.
+func denialIn(err error, lacksRunID bool) error {
 	const fact = "it has no vote, because its restarts would go unnoticed: "
 	switch {
 	case wire.DeniesCommand(err):
 		return fmt.Errorf(fact+"add %s to the rights of its user: %w", wire.RightToIdentify(err), err)
 	case wire.LacksInfo(err):
 		return fmt.Errorf(fact+"enable INFO on the server or proxy, or use %v for locks that only save work: %w", phrase.GuardOff, err)
+	case lacksRunID:
+		return fmt.Errorf(fact+"%w; use a server that tells one, or %v for locks that only save work", whyNoRunID(err), phrase.GuardOff)
 	}
 	return nil
 }
 
-// noteHidden records why the guard cannot notice the restarts of a node. The first time, it also calls Hooks.Unguarded,
-// unless the guard is off.
-func (s *Set) noteHidden(n *Node, refusal error) {
-	why := errors.New("its reply to INFO has no run_id")
+func whyNoRunID(refusal error) error {
 	if refusal != nil {
-		why = fmt.Errorf("it does not tell its run_id: %w", refusal)
+		return fmt.Errorf("it does not tell its run_id: %w", refusal)
 	}
-	if n.hidden.Swap(&why) == nil && !s.Guard.Off {
-		n.hooks.Unguarded(why)
-	}
+	return errors.New("its reply to INFO has no run_id")
 }

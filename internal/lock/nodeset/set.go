@@ -40,8 +40,7 @@ type Config struct {
 type Hooks struct {
 	transport.Hooks // the Set overwrites the hooks Met and Introduced with its own functions
 
-	Started   func(run int32) // the node has reported its first run_id, or a new run_id; run counts its runs
-	Unguarded func(why error) // the node hides its run_id, but still votes; called once
+	Started func(run int32) // the node has reported its first run_id, or a new run_id; run counts its runs
 }
 
 // Set is the nodes of one Locker. Its exported fields are never reassigned.

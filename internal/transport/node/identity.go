@@ -186,11 +186,13 @@ func (c *conn) meetAgain(id wire.Identity, asked clock.Instant) {
 			n.promotions.Postpone(greeter.Promoted(&id, n.Clock()))
 		}
 	}
+	isPromoted := promotion != "" && promotion != c.greeting.Promotion.ID ||
+		id.Role == wire.Primary && c.greeting.Identity.Role == wire.Replica
 	switch {
 	case c.left != nil:
 	case runID != "" && runID != n.LatestRunID() && !n.Trusted:
 		c.leave(errNewRun)
-	case promotion != "" && promotion != c.greeting.Promotion.ID && !n.Trusted: // as after a greeting of a replica
+	case isPromoted && !n.Trusted:
 		c.leave(errPromoted)
 	default:
 		c.meet(id, asked, false)

@@ -152,6 +152,7 @@ func Open(o Options, settings *redis.Options) *Node {
 	o.Dates, o.Memory = cmp.Or(o.Dates, new(slotdate.Book)), cmp.Or(o.Memory, new(eviction.Book))
 	n := &Node{Options: o, settings: settings, wake: make(chan struct{}, 1), exited: make(chan struct{}), loan: make(chan *worker, 1)}
 	n.promotions.IsUrgent = func() bool { return n.isWatched() && n.LatestRunID() != "" }
+	n.promotions.WasSeenAsReplica = func(runID string) bool { return n.replica.Load() && runID == n.LatestRunID() }
 	n.oldest.Store(int64(never))
 	n.errSlow = wire.NoAnswerWithin(o.Timeout)
 	n.life, n.endLife = context.WithCancel(context.Background())

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -154,6 +155,10 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 	case wire.DeniesKey(discoveryErr) && c.allowedKey.Load() == nil:
 		greeting.Identity = wire.Identity{Err: errNoRoute}
 		l.seeksKey = true
+	case errors.Is(discoveryErr, errNoRunID) && c.showsPrimaries():
+		if greeting.Identity, err = c.identityWithoutRun(ctx); err != nil {
+			return nil, err
+		}
 	default:
 		greeting.Identity = wire.Identity{Err: wire.Error(discoveryErr.Error())}
 	}
@@ -167,6 +172,23 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 		c.witnesses.keepOnly(nil)
 	}
 	return l, nil
+}
+
+// identityWithoutRun returns the identity of a cluster whose INFO has no run_id. Programs test with a ClusterClient on miniredis,
+// which shows what it is only when it is asked for a section.
+func (c *Cluster) identityWithoutRun(ctx context.Context) (id wire.Identity, err error) {
+	primary, err := c.primaryOf(ctx, c.cfg.Prefix+wire.GreetingKey)
+	if err != nil {
+		return id, err
+	}
+	replies, err := c.sender.SendBy(ctx, primary, wire.InfoServer)
+	if err != nil {
+		return id, err
+	}
+	if id.Err = replies[0].Err(); !id.IsMiniredis() {
+		id.Err = wire.Error(errNoRunID.Error())
+	}
+	return id, nil
 }
 
 // tryPrimaries calls tryScripts for one primary. If all runs are the same as the former Link's, that Link may have ended because a

@@ -21,7 +21,7 @@ import (
 // Promotion is a server's change from a replica to a primary.
 type Promotion struct {
 	ID   string        // see wire.Identity.Promotion; "" if the server was never promoted
-	Over clock.Instant // when it was over, at the latest; zero if there was none, or if no Locker can ever date it
+	Over clock.Instant // when it was over, at the latest; zero if there was none
 }
 
 // Promotions remembers the latest promotion of one node for all its connections. It is safe for concurrent use.
@@ -29,7 +29,10 @@ type Promotions struct {
 	// IsUrgent reports whether locks may be waiting to be restored on a new primary.
 	IsUrgent func() bool
 
-	// TakesLonger is set when a greeting begins the round trips of [Promoted.Date]. The node clears it.
+	// WasSeenAsReplica reports whether the node's latest server had this run_id, and was a replica.
+	WasSeenAsReplica func(runID string) bool
+
+	// TakesLonger is set when a greeting begins its further round trips. The node clears it.
 	TakesLonger atomic.Bool
 
 	latest  atomic.Pointer[Promotion]
@@ -63,14 +66,16 @@ func (p *Promotions) CatchUp(met Promotion, ask func(args []any, heed func(wire.
 
 // datePromotion sets result.Promotion, if the greeting has found a promoted server. heard is when that has answered.
 func (g *Greeter) datePromotion(send SendFunc, result *Greeting, heard clock.Instant) (err error) {
-	server, known := g.Promoted(&result.Identity, heard), g.Promotions
-	id := server.Promotion()
-	if id == "" || g.Trusted {
+	server, known, id := g.Promoted(&result.Identity, heard), g.Promotions, result.Identity.History
+	if id == "" || server.Role != wire.Primary || g.Trusted {
 		return nil
 	}
 	if latest := known.latest.Load(); latest != nil && latest.ID == id {
 		result.Promotion = *latest
 		return nil
+	}
+	if wasReplica, err := known.wasReplica(send, &result.Identity); !wasReplica {
+		return err
 	}
 	if known.IsUrgent() { // a holder has 2 s to restore its keys, and three more round trips would cost it distant ones
 		result.Promotion = Promotion{ID: id, Over: heard}
@@ -84,6 +89,29 @@ func (g *Greeter) datePromotion(send SendFunc, result *Greeting, heard clock.Ins
 	}
 	return err
 }
+
+// wasReplica reports whether a primary was promoted. If that happened before it had ever synchronized, it forgets its former
+// history when its own first replica connects. Only its count of the command that has promoted it remains then. A rejected call
+// does not count, because anybody can cause one.
+func (p *Promotions) wasReplica(send SendFunc, id *wire.Identity) (bool, error) {
+	if id.WasReplica || p.WasSeenAsReplica(id.RunID) {
+		return true, nil
+	}
+	if !id.HasReplica || p.IsUrgent() {
+		return false, nil
+	}
+	p.TakesLonger.Store(true)
+	replies, err := send([]any{"info", "commandstats"})
+	if err != nil {
+		return false, err
+	}
+	if refusal := replies[0].Err(); wire.IsPassing(refusal) {
+		return false, &wire.Unreached{Err: refusal}
+	}
+	return promotionCall.MatchString(replies[0].Text), nil
+}
+
+var promotionCall = regexp.MustCompile(`(?m)^cmdstat_(replicaof|slaveof):calls=[1-9]`)
 
 // Promoted returns the server that has told this identity at heard.
 func (g *Greeter) Promoted(id *wire.Identity, heard clock.Instant) Promoted {
@@ -101,7 +129,6 @@ type Promoted struct {
 
 // Date reads the server's record, or else stores one. It takes up to three round trips, and fails only if the server does not answer.
 func (s Promoted) Date() (Promotion, error) {
-	id := s.History
 	found, err := s.ask([]any{"get", s.Key})
 	if err != nil {
 		return Promotion{}, err
@@ -109,18 +136,11 @@ func (s Promoted) Date() (Promotion, error) {
 	if recorded, ok := s.readRecord(found[0]); ok {
 		return recorded, nil
 	}
-	over, isListed, err := s.dateByReplicas()
-	refusal := found[0].Err()
-	if err == nil && refusal == nil {
-		if found, err = s.ask(s.record(over)); err == nil {
-			refusal = found[0].Err()
-		}
+	over, err := s.dateByReplicas()
+	if err == nil && found[0].Err() == nil {
+		_, err = s.ask(s.record(over)) // if the server refuses it, each new Locker dates the promotion anew
 	}
-	if wire.IsLasting(refusal) && !isListed && s.HasReplica {
-		// Each new process would find this promotion just over, and it shows for as long as the server has a replica.
-		return Promotion{ID: id}, err
-	}
-	return Promotion{id, s.after(over)}, err
+	return Promotion{s.History, s.after(over)}, err
 }
 
 // readRecord returns the promotion as a record dates it. ok is false unless the reply is a record of this promotion.
@@ -139,16 +159,16 @@ func (s Promoted) readRecord(reply wire.Value) (_ Promotion, ok bool) {
 var replicaAge = regexp.MustCompile(`(?m) age=(\d+) .* cmd=replconf\b`)
 
 // dateByReplicas returns an uptime at which the promotion was over. A promotion disconnects all replicas, so it is older than the
-// connection of each. isListed is false if the server does not show those.
-func (s Promoted) dateByReplicas() (over int64, isListed bool, err error) {
+// connection of each.
+func (s Promoted) dateByReplicas() (over int64, err error) {
 	over = s.Uptime
 	if !s.MayList {
-		return over, false, nil
+		return over, nil
 	}
 	// INFO comes last. With an earlier uptime, the promotion would look older than it is.
 	replies, err := s.ask([]any{"client", "list", "type", "slave"}, wire.InfoServer, wire.InfoReplication)
 	if err != nil || replies[0].Kind != wire.Text {
-		return over, false, err
+		return over, err
 	}
 	if now := wire.ReadIdentity(replies[1], wire.Value{}, replies[2]); now.History == s.History && now.RunID == s.RunID {
 		for _, match := range replicaAge.FindAllStringSubmatch(replies[0].Text, -1) {
@@ -156,7 +176,7 @@ func (s Promoted) dateByReplicas() (over int64, isListed bool, err error) {
 			over = min(over, max(0, now.Uptime-age+1))
 		}
 	}
-	return over, true, nil
+	return over, nil
 }
 
 // ask sends a pipeline. If a hook of the client refuses it, the only reply is that of an ACL that denies it.

@@ -35,6 +35,9 @@ type view struct {
 	heard int   // how many other Sentinels it has heard from lately; a Sentinel that hears none may have missed a failover
 
 	namedSince *clock.Instant // an instant by which the Sentinel had switched to its primary; nil if it knows of no failover
+
+	asked       clock.Instant // when the Sentinel was asked for this view
+	reachedMost clock.Instant // see [reachedMost]
 }
 
 const unknown = -1

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"sync/atomic"
+	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
 )
@@ -33,7 +34,9 @@ func (s *Set) Dial(ctx context.Context, network, _ string) (net.Conn, error) {
 		return nil, t.reasonOr(err)
 	}
 	untie := context.AfterFunc(t.ctx, func() { _ = conn.Close() })
-	return &primaryConn{Conn: conn, set: s, term: t, untie: untie}, nil
+	c := &primaryConn{Conn: conn, set: s, term: t, untie: untie}
+	c.ctx, c.endWait = context.WithCancel(t.ctx)
+	return c, nil
 }
 
 // reasonOr returns err while t.addr is still used as the primary, and afterwards the reason why it no longer is.
@@ -52,15 +55,19 @@ type primaryConn struct {
 	untie func() bool // cancels the automatic close at the end of the term; returns false if that close has begun
 
 	// Write sets doubt if the Sentinels have not confirmed the primary recently. The next Read clears it.
-	doubt atomic.Pointer[doubt]
+	doubt     atomic.Pointer[doubt]
+	isWaiting atomic.Bool     // Read is in [Set.confirm]
+	ctx       context.Context // of that wait
+	endWait   context.CancelFunc
 }
 
-// doubt makes Read wait for the Sentinels to answer the question sent at doubt.asked. The wait ends by doubt.until.
-type doubt struct{ asked, until clock.Instant }
+// doubt makes Read wait for the Sentinels to answer the question sent at doubt.asked. That wait ends by doubt.until. Then Read
+// fails unless half of the set has been in touch since doubt.needed.
+type doubt struct{ asked, until, needed clock.Instant }
 
 func (c *primaryConn) Write(p []byte) (int, error) {
-	if asked, wait := c.set.refresh(); wait > 0 {
-		c.doubt.Store(&doubt{asked, clock.Now().Add(wait)})
+	if _, d := c.set.refresh(); d != nil {
+		c.doubt.Store(d)
 	}
 	n, err := c.Conn.Write(p)
 	return n, c.term.reasonOr(err)
@@ -68,8 +75,16 @@ func (c *primaryConn) Write(p []byte) (int, error) {
 
 func (c *primaryConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if d := c.doubt.Swap(nil); d != nil && n > 0 {
+	if n == 0 {
+		return 0, c.term.reasonOr(err)
+	}
+	if d := c.doubt.Swap(nil); d != nil {
 		c.set.awaitHealthy(c.term.ctx, d.asked, d.until.Left(clock.Now()))
+		c.isWaiting.Store(true)
+		defer c.isWaiting.Store(false)
+		if silence := c.set.confirm(c.ctx, d.needed); silence != nil {
+			return 0, c.term.reasonOr(silence)
+		}
 	}
 	if reason := c.term.reasonOr(nil); reason != nil {
 		return 0, reason
@@ -77,10 +92,19 @@ func (c *primaryConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// SetReadDeadline fails a Read that is waiting for the Sentinels, because the node sets a deadline to make its reader exit.
+func (c *primaryConn) SetReadDeadline(t time.Time) error {
+	if c.isWaiting.Load() {
+		c.endWait()
+	}
+	return c.Conn.SetReadDeadline(t)
+}
+
 // NetConn lets the node reset the connection.
 func (c *primaryConn) NetConn() net.Conn { return c.Conn }
 
 func (c *primaryConn) Close() error {
+	c.endWait()
 	if !c.untie() { // the automatic close has begun, and a second close would fail
 		return nil
 	}

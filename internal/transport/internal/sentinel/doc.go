@@ -7,7 +7,8 @@
 // A write to the primary makes the [Set] ask every Sentinel, unless it has done so within [askPeriod], so an idle
 // connection causes no questions. If the previous answers are older than [trustPeriod], the primary's reply is held
 // back until the new answers are in, or for a quarter of the node timeout. A subscription to +switch-master only makes
-// the Set ask sooner, so nothing depends on it.
+// the Set ask sooner, so nothing depends on it. A reply fails its connection if most Sentinels have been silent for
+// [maxSilence], because they may have promoted another primary.
 //
 // # Whom the Set believes
 //
@@ -30,7 +31,7 @@
 //     the replica, where the node grants nothing and keeps dialing.
 //   - No Sentinel in the URL answers. Until one is back, the Set asks the other Sentinels that they had listed.
 //     It believes one only if that names the present primary, or has a peer that is in the URL or has a known ID.
-//   - None answers at all. Open connections go on, new ones are refused, and [Set.Err] tells why.
+//   - None answers at all. Connections fail, and [Set.Err] tells why.
 //
 // # Rights and traffic
 //
@@ -38,8 +39,10 @@
 // SENTINEL master gives the time of the latest failover, and the epoch, which exposes a Sentinel that has lost its state.
 //
 // The Set opens two connections to each Sentinel. It asks each once in 10 s while its Locker is idle, twice a second
-// while the Locker holds a lock, and never more than 2.5 times a second. The two commands above are sent once a minute.
+// while the Locker holds a lock, and never more than 2.5 times a second. The two commands above are sent once a minute,
+// and in a further question whenever a reply is held back because most Sentinels are slow or down.
 //
 // set.go collects the answers, choice.go decides whom to believe, member.go asks one Sentinel, servers.go asks the
-// servers, conn.go has the connections to the primary, trial.go serves checks, and errors.go says what is wrong.
+// servers, conn.go has the connections to the primary, majority.go notices a partition, trial.go serves checks, and
+// errors.go says what is wrong.
 package sentinel

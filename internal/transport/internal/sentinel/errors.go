@@ -79,6 +79,9 @@ func (s *Set) Explain(err error) error {
 	if s.primary == nil {
 		return s.outage()
 	}
+	if !s.needed.Over(s.inTouch) && wire.Cause(err) == "timeout" { // the primary's reply was held back
+		return s.silence()
+	}
 	err = wire.Mark(fmt.Errorf("primary %s: %w", s.primary.addr, err), wire.ErrOfSet)
 	switch {
 	case errors.Is(err, phrase.GivePassword), errors.Is(err, phrase.CheckPassword):

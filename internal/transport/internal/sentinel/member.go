@@ -40,6 +40,8 @@ type member struct {
 	peers   []string // the addresses of the other Sentinels that this one knows
 	peerIDs []string // their IDs
 	remote  string   // where addr has last led
+
+	answeredAt clock.Instant // when the latest question began whose answer counts in [Set.noteTouch]
 }
 
 // answer is the outcome of asking a Sentinel for the primary. Until the first outcome, the fields named and err are both empty.
@@ -53,7 +55,12 @@ type answer struct {
 // owes reports whether the member has yet to finish a question that began at or after the given instant.
 func (m *member) owes(asked clock.Instant) bool { return !asked.Over(m.asked) }
 
-func (m *member) askSoon() { notify(m.wake) }
+func (m *member) askSoon() {
+	select {
+	case m.wake <- struct{}{}:
+	default:
+	}
+}
 
 func (m *member) awaitWake() bool {
 	select {
@@ -94,7 +101,7 @@ func (m *member) serve(asked clock.Instant) error {
 	for viewDue := asked.Add(viewPeriod); m.awaitWake(); {
 		former := named
 		asked = clock.Now()
-		if viewDue.Over(asked) || m.set.hasRival() {
+		if viewDue.Over(asked) || m.set.wantsView(known) {
 			viewDue = asked.Add(viewPeriod)
 			named, known, err = m.askWithView(ctx, client)
 		} else {
@@ -188,8 +195,9 @@ func (m *member) noteRemoval() {
 func (m *member) askWithView(ctx context.Context, client *link) (string, view, error) {
 	state := redis.NewMapStringStringCmd(ctx, "sentinel", "master", m.set.cfg.Master)
 	others := redis.NewMapStringStringSliceCmd(ctx, "sentinel", "sentinels", m.set.cfg.Master)
-	named, err := m.ask(ctx, client, state, others)
 	v := noView
+	v.asked = clock.Now()
+	named, err := m.ask(ctx, client, state, others)
 	if epoch, err := strconv.ParseInt(state.Val()["config-epoch"], 10, 64); err == nil {
 		v.epoch, v.namedSince = epoch, namedSince(named, state.Val())
 	}
@@ -199,7 +207,7 @@ func (m *member) askWithView(ctx context.Context, client *link) (string, view, e
 	if err != nil || others.Err() != nil {
 		return named, v, err
 	}
-	v.heard = 0
+	v.heard, v.reachedMost = 0, reachedMost(others.Val(), v.asked)
 	var peers, ids []string
 	for _, other := range others.Val() {
 		peers = append(peers, net.JoinHostPort(other["ip"], other["port"]))

@@ -43,8 +43,6 @@ type Set struct {
 	cancel context.CancelFunc
 	group  sync.WaitGroup // all goroutines that Close waits for
 
-	outageChanged chan struct{} // signals OnOutage when the last Sentinel fails, or one answers again
-
 	mu        sync.Mutex // guards the fields below
 	members   []*member  // the Sentinels in use: those in the URL and, while all of those fail, the peers that they have reported
 	primary   *term      // nil until the Sentinels have named one
@@ -54,11 +52,16 @@ type Set struct {
 	trustEnds clock.Instant // when the answers to the query before that one become too old
 	waitUntil clock.Instant // until then, the primary's replies are held back if a Sentinel has yet to answer
 	recorded  chan struct{} // closed and replaced after each answer or failure, to wake the callers of [Set.await]
+
+	// These are for majority.go.
+	inTouch     clock.Instant // half of the set has been in touch since then
+	needed      clock.Instant // the latest inTouch that a reply has asked for
+	viewsWanted clock.Instant // a Sentinel whose view is older is asked for a new view
 }
 
 // New makes a Set. It connects only when it is used, and must be closed.
 func New(cfg Config) *Set {
-	s := &Set{cfg: cfg, servers: make(servers), outageChanged: make(chan struct{}, 1), recorded: make(chan struct{})}
+	s := &Set{cfg: cfg, servers: make(servers), recorded: make(chan struct{})}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.asked = clock.Now().Add(-trustPeriod)
 	s.lagsUntil, s.waitUntil = s.asked, s.asked
@@ -69,24 +72,6 @@ func New(cfg Config) *Set {
 	}
 	s.given = slices.Clone(s.members)
 	return s
-}
-
-// OnOutage calls report with [Set.Err] when all Sentinels have failed, and with nil when one answers again. report runs on
-// its own goroutine, so it may block without delaying the queries to the Sentinels. Call OnOutage at most once.
-func (s *Set) OnOutage(report func(err error)) {
-	s.group.Go(func() {
-		for wasOut := false; ; {
-			select {
-			case <-s.outageChanged:
-			case <-s.ctx.Done():
-				return
-			}
-			if err := s.Err(); (err != nil) != wasOut {
-				wasOut = err != nil
-				report(err)
-			}
-		}
-	})
 }
 
 // Tenure returns for how long the Sentinels have named the primary, if they are known to have failed over to it.
@@ -123,8 +108,8 @@ func (s *Set) add(addr string) (added *member) {
 func (s *Set) patience() time.Duration { return min(s.cfg.Timeout/4, maxPatience) }
 
 // refresh begins to ask all Sentinels who the primary is, unless it has done so within askPeriod. It returns when the latest
-// such query began, and for how much longer the primary's replies must wait for the Sentinels' answers.
-func (s *Set) refresh() (asked clock.Instant, wait time.Duration) {
+// such query began, and what the primary's reply to a command that is written now must wait for, or nil.
+func (s *Set) refresh() (asked clock.Instant, _ *doubt) {
 	now := clock.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -140,7 +125,10 @@ func (s *Set) refresh() (asked clock.Instant, wait time.Duration) {
 	} else if s.trustEnds.Over(now) { // the limit keeps one slow Sentinel from delaying a busy connection
 		s.waitUntil = s.asked.Add(min(s.patience(), trustPeriod-askPeriod))
 	}
-	return s.asked, s.waitUntil.Left(now)
+	if needed := now.Add(-maxSilence); !s.waitUntil.Over(now) || !needed.Over(s.inTouch) {
+		return s.asked, &doubt{asked: s.asked, until: s.waitUntil, needed: needed}
+	}
+	return s.asked, nil
 }
 
 // await waits until isOver returns true, which it calls with s.mu held, or until ctx or the Set ends.
@@ -205,7 +193,6 @@ func (s *Set) record(m *member, former string, a answer) {
 	if m.ctx.Err() != nil {
 		return
 	}
-	wasOut := allFailed(s.members)
 	m.answer = a
 	s.updateStandIns()
 	changed := former != "" && a.named != "" && a.named != former
@@ -214,11 +201,9 @@ func (s *Set) record(m *member, former string, a answer) {
 		s.lagsUntil = clock.Now().Add(maxLag)
 	}
 	s.review()
+	s.noteTouch(m)
 	s.probeServers()
 	s.signal()
-	if allFailed(s.members) != wasOut {
-		notify(s.outageChanged)
-	}
 }
 
 // signal makes [Set.await] check its condition again. The caller holds s.mu.
@@ -227,18 +212,12 @@ func (s *Set) signal() {
 	s.recorded = make(chan struct{})
 }
 
-func notify(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
-// hasRival reports whether the Set keeps its primary although most Sentinels name another server.
-func (s *Set) hasRival() bool {
+// wantsView reports whether a Sentinel must be asked for a newer view: a reply is waiting for that, or the Set keeps its primary
+// although most Sentinels name another server.
+func (s *Set) wantsView(known view) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.primary != nil && s.primary.rival != ""
+	return !s.viewsWanted.Over(known.asked) || s.primary != nil && s.primary.rival != ""
 }
 
 // updateStandIns adds the other known Sentinels to s.members while all those in the URL fail, and removes them afterwards.
