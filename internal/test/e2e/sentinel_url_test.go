@@ -82,7 +82,7 @@ func TestSentinelURLWaitsATTLForAPrimaryThatHasRestarted(t *testing.T) {
 	(&witness{strict: l}).awaitWithheld(t, "key")
 }
 
-func TestSentinelURLGoesOnWithoutSentinelsAndSaysSoOnlyToItsLogger(t *testing.T) {
+func TestSentinelURLStopsWithoutSentinelsAndSaysSoOnlyToItsLogger(t *testing.T) {
 	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
 	printedBefore := len(clientLog.String())
@@ -94,23 +94,53 @@ func TestSentinelURLGoesOnWithoutSentinelsAndSaysSoOnlyToItsLogger(t *testing.T)
 	for _, s := range set.Sentinels() {
 		require.NoError(t, s.Kill())
 	}
-	eventually(t, func() bool { return strings.Contains(log.String(), "a failover would go unnoticed") })
+	last := set.Sentinels()[2].Addr()
+	eventually(t, func() bool { return strings.Contains(log.String(), last) })
 	stats := l.Stats().Nodes[0]
-	assert.True(t, stats.Up)
-	assert.Contains(t, stats.NoSentinel, set.Sentinels()[2].Addr())
-	require.NoError(t, held.Renew(t.Context(), ampleTTL))
-	take(t, l, "another")
+	assert.False(t, stats.Up)
+	assert.Contains(t, stats.NoSentinel, last)
+	require.ErrorIs(t, held.Renew(t.Context(), ampleTTL), redlock.ErrNoQuorum)
+	_, err := l.TryAcquire(t.Context(), "another", ampleTTL)
+	require.ErrorIs(t, err, redlock.ErrNoQuorum)
+	require.ErrorContains(t, err, last)
 	codes := findingsOf(t, l)
-	assert.Contains(t, codes, "sentinel-failed")
+	assert.Contains(t, codes, "unreachable")
 	assert.NotContains(t, codes, "no-publish-permission")
 
-	require.NoError(t, set.Sentinels()[1].Restart())
-	eventually(t, func() bool { return strings.Contains(log.String(), "names the primary again") })
+	for _, s := range set.Sentinels()[:2] {
+		require.NoError(t, s.Restart())
+	}
+	awaitGrant(t, l, "free", ampleTTL)
+	require.NoError(t, held.Renew(t.Context(), ampleTTL))
 	assert.Empty(t, l.Stats().Nodes[0].NoSentinel)
 	require.NoError(t, set.Primary().Kill())
 	eventually(t, func() bool { return !l.Stats().Nodes[0].Up })
 	for _, s := range append(set.Sentinels(), set.Primary()) {
 		assert.NotContains(t, clientLog.String()[printedBefore:], s.Addr())
+	}
+}
+
+func TestCheckBlamesHungSentinelsAndNotTheNetwork(t *testing.T) {
+	t.Parallel()
+	set := redistest.SentinelSetForTest(t)
+	left, hung := set.Sentinels()[0], set.Sentinels()[1:]
+	for _, s := range hung {
+		s.PauseForTest(t)
+	}
+	// After a restart, it lists its peers as connected and as just heard, although they have never replied.
+	require.NoError(t, left.Kill())
+	require.NoError(t, left.Restart())
+	l := openURLs(t, []string{set.URL()}, usual)
+	_, err := l.TryAcquire(t.Context(), "key", ampleTTL)
+	require.ErrorIs(t, err, redlock.ErrNoQuorum)
+
+	report, err := l.Check(t.Context())
+	require.NoError(t, err)
+	text := fmt.Sprint(report.Findings)
+	assert.Contains(t, text, "unreachable")
+	assert.NotContains(t, text, "MTU")
+	for _, s := range hung {
+		assert.Contains(t, text, s.Addr())
 	}
 }
 
@@ -145,6 +175,7 @@ func TestSentinelURLKeepsItsPrimaryWhileASentinelNamesTheReplica(t *testing.T) {
 	eventually(t, func() bool { return l.Stats().Nodes[0].NoSentinel != "" })
 	nameAsOther(t, given[0], replica.Addr())
 	eventually(t, func() bool { return l.Stats().Nodes[0].NoSentinel == "" })
+	awaitGrant(t, l, "free", ampleTTL) // on a busy machine, the Sentinel may have been silent for long enough to take the node down
 	for range 10 {
 		time.Sleep(50 * time.Millisecond)
 		take(t, l, unused("free"))

@@ -3,6 +3,7 @@ package kernel
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -24,9 +25,19 @@ type Server struct {
 
 // NewServer starts a server with these further arguments, and returns when it answers. It looks old until it restarts.
 func (n *Network) NewServer(args ...string) *Server {
+	return n.newServer(append([]string{"--protected-mode", "no", "--save", "", "--loglevel", "warning"}, args...))
+}
+
+// NewSentinel starts a Sentinel with this configuration on the port of a server, and returns when it answers.
+func (n *Network) NewSentinel(config string) *Server {
+	file := filepath.Join(n.t.TempDir(), "sentinel.conf")
+	require.NoError(n.t, os.WriteFile(file, []byte("port 6379\nprotected-mode no\nloglevel warning\n"+config), 0o600))
+	return n.newServer([]string{file, "--sentinel"})
+}
+
+func (n *Network) newServer(args []string) *Server {
 	h := n.NewHost()
-	s := &Server{Host: h, Addr: h.IP + ":6379", n: n}
-	s.args = append([]string{"--protected-mode", "no", "--save", "", "--loglevel", "warning"}, args...)
+	s := &Server{Host: h, Addr: h.IP + ":6379", n: n, args: args}
 	s.Client = redis.NewClient(&redis.Options{Addr: s.Addr, Dialer: h.Dial})
 	n.t.Cleanup(func() { _ = s.Client.Close() })
 	s.start()

@@ -1,7 +1,9 @@
 package sentinel
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"net"
 	"sync/atomic"
 	"time"
@@ -34,9 +36,7 @@ func (s *Set) Dial(ctx context.Context, network, _ string) (net.Conn, error) {
 		return nil, t.reasonOr(err)
 	}
 	untie := context.AfterFunc(t.ctx, func() { _ = conn.Close() })
-	c := &primaryConn{Conn: conn, set: s, term: t, untie: untie}
-	c.ctx, c.endWait = context.WithCancel(t.ctx)
-	return c, nil
+	return &primaryConn{Conn: conn, set: s, term: t, untie: untie, deadline: time.NewTimer(math.MaxInt64)}, nil
 }
 
 // reasonOr returns err while t.addr is still used as the primary, and afterwards the reason why it no longer is.
@@ -55,10 +55,8 @@ type primaryConn struct {
 	untie func() bool // cancels the automatic close at the end of the term; returns false if that close has begun
 
 	// Write sets doubt if the Sentinels have not confirmed the primary recently. The next Read clears it.
-	doubt     atomic.Pointer[doubt]
-	isWaiting atomic.Bool     // Read is in [Set.confirm]
-	ctx       context.Context // of that wait
-	endWait   context.CancelFunc
+	doubt    atomic.Pointer[doubt]
+	deadline *time.Timer // fails a Read that waits in [Set.confirm]
 }
 
 // doubt makes Read wait for the Sentinels to answer the question sent at doubt.asked. That wait ends by doubt.until. Then Read
@@ -80,9 +78,7 @@ func (c *primaryConn) Read(p []byte) (int, error) {
 	}
 	if d := c.doubt.Swap(nil); d != nil {
 		c.set.awaitHealthy(c.term.ctx, d.asked, d.until.Left(clock.Now()))
-		c.isWaiting.Store(true)
-		defer c.isWaiting.Store(false)
-		if silence := c.set.confirm(c.ctx, d.needed); silence != nil {
+		if silence := c.set.confirm(c.term.ctx, c.deadline.C, d.needed); silence != nil {
 			return 0, c.term.reasonOr(silence)
 		}
 	}
@@ -92,19 +88,24 @@ func (c *primaryConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// SetReadDeadline fails a Read that is waiting for the Sentinels, because the node sets a deadline to make its reader exit.
+// SetReadDeadline also limits the wait for the Sentinels, because the node's worker sets a deadline and waits for its reader to exit.
 func (c *primaryConn) SetReadDeadline(t time.Time) error {
-	if c.isWaiting.Load() {
-		c.endWait()
+	c.deadline.Stop()
+	if !t.IsZero() {
+		c.deadline.Reset(time.Until(t))
 	}
 	return c.Conn.SetReadDeadline(t)
+}
+
+func (c *primaryConn) SetDeadline(t time.Time) error {
+	return cmp.Or(c.SetReadDeadline(t), c.SetWriteDeadline(t))
 }
 
 // NetConn lets the node reset the connection.
 func (c *primaryConn) NetConn() net.Conn { return c.Conn }
 
 func (c *primaryConn) Close() error {
-	c.endWait()
+	c.deadline.Reset(0)
 	if !c.untie() { // the automatic close has begun, and a second close would fail
 		return nil
 	}

@@ -31,8 +31,6 @@ type world struct {
 	mu        sync.Mutex
 	sentinels map[string]*fake
 	servers   map[string]Server // those that are not simply a primary of their own
-	reports   []error
-	logMu     chan struct{} // has room for one; a report waits while it is full
 }
 
 // fake is a Sentinel. The mutex of its world guards it.
@@ -49,31 +47,34 @@ type fake struct {
 	lookUp      time.Duration // of its name
 	set         string        // begins the IDs of its peers
 	site        string        // begins the hosts of its peers
-	questions   int
+	hears       contact       // what it reports of each peer, whether or not the Set can reach that peer
+	questions   int           // for the address
+	commands    int
 	conns       []net.Conn
 	subscribers []net.Conn
 }
 
+// contact has the milliseconds since a Sentinel's unanswered ping to a peer, the peer's latest reply, and its latest hello.
+type contact struct{ ping, reply, hello int }
+
+var (
+	inContact = contact{0, 900, 1900}
+	cutOff    = contact{59_000, 60_000, 60_000}
+)
+
 // inWorld runs a test with the Sentinels s0, s1 … that name these primaries. The URL has the first given of them.
 func inWorld(t *testing.T, given int, names []string, test func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, sentinels: make(map[string]*fake), servers: make(map[string]Server), logMu: make(chan struct{}, 1)}
+		w := &world{t: t, sentinels: make(map[string]*fake), servers: make(map[string]Server)}
 		cfg := Config{Master: "locks", Timeout: nodeTimeout, Settings: w.settings, Dial: dialPrimary, Identify: w.identify}
 		for i, name := range names {
 			addr := fmt.Sprintf("s%d:1", i)
-			w.sentinels[addr] = &fake{names: name, delay: time.Duration(i+1) * time.Millisecond}
+			w.sentinels[addr] = &fake{names: name, hears: inContact, delay: time.Duration(i+1) * time.Millisecond}
 			if i < given {
 				cfg.Addrs = append(cfg.Addrs, addr)
 			}
 		}
 		w.Set = New(cfg)
-		w.OnOutage(func(err error) {
-			w.logMu <- struct{}{}
-			<-w.logMu
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			w.reports = append(w.reports, err)
-		})
 		defer time.Sleep(time.Second) // for the fakes that are delaying a reply
 		defer func() { require.NoError(t, w.Close()) }()
 		test(w)
@@ -147,6 +148,7 @@ func list(words ...any) string { return string(wire.AppendCommand(nil, words)) }
 func (w *world) reply(f *fake, conn net.Conn, command string) (reply string, delay time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	f.commands++
 	switch {
 	case f.hangs:
 	case command == "[sentinel get-master-addr-by-name locks]" && f.names == "":
@@ -162,7 +164,8 @@ func (w *world) reply(f *fake, conn net.Conn, command string) (reply string, del
 		reply = fmt.Sprintf("*%d\r\n", len(w.sentinels)-1)
 		for addr, other := range w.sentinels {
 			if other != f {
-				reply += list("ip", f.site+strings.TrimSuffix(addr, ":1"), "port", "1", "runid", f.set+addr)
+				reply += list("ip", f.site+strings.TrimSuffix(addr, ":1"), "port", "1", "runid", f.set+addr,
+					"last-ping-sent", f.hears.ping, "last-ok-ping-reply", f.hears.reply, "last-hello-message", f.hears.hello)
 			}
 		}
 	case command == "[subscribe +switch-master]" && !f.deaf:
@@ -196,6 +199,12 @@ func crash(f *fake) {
 	disconnect(f)
 }
 
+func hang(f *fake) { f.hangs = true }
+
+func revive(f *fake) { f.down, f.hangs = false, false }
+
+func hearing(c contact) func(*fake) { return func(f *fake) { f.hears = c } }
+
 func (w *world) announce(number int) {
 	var subscribers []net.Conn
 	w.change(func(f *fake) { subscribers = f.subscribers }, number)
@@ -206,6 +215,11 @@ func (w *world) announce(number int) {
 
 func (w *world) questionsTo(number int) (n int) {
 	w.change(func(f *fake) { n = f.questions }, number)
+	return n
+}
+
+func (w *world) commandsTo(number int) (n int) {
+	w.change(func(f *fake) { n = f.commands }, number)
 	return n
 }
 
@@ -238,11 +252,4 @@ func use(conn net.Conn, limit time.Duration) time.Duration {
 		time.Sleep(10 * time.Millisecond)
 	}
 	return limit
-}
-
-// reported returns what OnOutage has told so far.
-func (w *world) reported() []error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.reports
 }

@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -43,9 +41,12 @@ func (s *Set) noteTouch(m *member) {
 func reachedMost(peers []map[string]string, asked clock.Instant) (since clock.Instant) {
 	var silences []time.Duration
 	for _, peer := range peers {
-		millis, err := strconv.ParseUint(peer["last-ok-ping-reply"], 10, 32)
-		if err == nil && !strings.Contains(peer["flags"], "disconnected") { // a peer's time also starts at 0 without a reply
-			silences = append(silences, time.Duration(millis)*time.Millisecond)
+		silence, pending := ageIn(peer, "last-ok-ping-reply"), ageIn(peer, "last-ping-sent")
+		// A Sentinel that has just started dates a peer's reply and its own pending ping from that start, until the peer replies.
+		hasReplied := pending == 0 || silence-pending > 10*time.Millisecond
+		// When a partition heals, a peer answers pings before its next hello tells of the failover.
+		if hasReplied && ageIn(peer, "last-hello-message") < maxLag {
+			silences = append(silences, silence)
 		}
 	}
 	needed := (len(peers) + 1) / 2
@@ -56,12 +57,22 @@ func reachedMost(peers []map[string]string, asked clock.Instant) (since clock.In
 	return asked.Add(-silences[needed-1])
 }
 
+// ageIn returns a field of a reply to SENTINEL SENTINELS that counts milliseconds. A missing field counts as long ago.
+func ageIn(peer map[string]string, field string) time.Duration {
+	age, err := time.ParseDuration(peer[field] + "ms")
+	if err != nil {
+		return time.Hour
+	}
+	return age
+}
+
 // confirm returns nil once half of the set is known to have been in touch since needed. Unless that is known already, it asks
-// the Sentinels for their views, and fails when all have answered or failed. It has no time limit of its own, which a busy
-// process would miss.
-func (s *Set) confirm(ctx context.Context, needed clock.Instant) error {
+// the Sentinels for their views, and fails when all have answered or failed, or when limit fires. It sets no time limit of its
+// own, which a busy process would miss.
+func (s *Set) confirm(ctx context.Context, limit <-chan time.Time, needed clock.Instant) error {
 	s.mu.Lock()
-	if now := clock.Now(); !needed.Over(s.inTouch) && now.Since(s.viewsWanted) >= askPeriod {
+	// Views that have sufficed may be about to expire, so only those that have not sufficed delay the next question.
+	if now := clock.Now(); !needed.Over(s.inTouch) && (s.needed.Over(s.inTouch) || now.Since(s.viewsWanted) >= askPeriod) {
 		s.viewsWanted = now
 		for _, m := range s.members {
 			m.askSoon()
@@ -70,14 +81,16 @@ func (s *Set) confirm(ctx context.Context, needed clock.Instant) error {
 	s.needed = clock.Later(s.needed, needed)
 	asked := s.viewsWanted
 	s.mu.Unlock()
+	// With a coarse clock, a plain question may bear the same time as the wish for views, so only a view or a failure settles it.
+	owesView := func(m *member) bool { return m.owes(asked) || m.err == nil && !asked.Over(m.view.asked) }
 	var err error
-	s.await(ctx, func() bool {
+	s.await(ctx, limit, func() bool {
 		if needed.Over(s.inTouch) {
 			err = nil
 			return true
 		}
 		err = s.silence()
-		return !slices.ContainsFunc(s.members, func(m *member) bool { return m.owes(asked) })
+		return !slices.ContainsFunc(s.members, owesView)
 	})
 	return err
 }

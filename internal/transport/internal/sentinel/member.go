@@ -212,7 +212,7 @@ func (m *member) askWithView(ctx context.Context, client *link) (string, view, e
 	for _, other := range others.Val() {
 		peers = append(peers, net.JoinHostPort(other["ip"], other["port"]))
 		ids = append(ids, other["runid"])
-		if silentMillis, _ := strconv.ParseInt(other["last-hello-message"], 10, 64); silentMillis < maxLag.Milliseconds() {
+		if ageIn(other, "last-hello-message") < maxLag {
 			v.heard++
 		}
 	}

@@ -131,8 +131,8 @@ func (s *Set) refresh() (asked clock.Instant, _ *doubt) {
 	return s.asked, nil
 }
 
-// await waits until isOver returns true, which it calls with s.mu held, or until ctx or the Set ends.
-func (s *Set) await(ctx context.Context, isOver func() bool) {
+// await waits until isOver returns true, limit fires, or ctx or the Set ends. It calls isOver with s.mu held. limit may be nil.
+func (s *Set) await(ctx context.Context, limit <-chan time.Time, isOver func() bool) {
 	for {
 		s.mu.Lock()
 		over, recorded := isOver(), s.recorded
@@ -142,6 +142,8 @@ func (s *Set) await(ctx context.Context, isOver func() bool) {
 		}
 		select {
 		case <-recorded:
+		case <-limit:
+			return
 		case <-ctx.Done():
 			return
 		case <-s.ctx.Done():
@@ -153,9 +155,7 @@ func (s *Set) await(ctx context.Context, isOver func() bool) {
 // awaitHealthy waits, for limit at most, until each Sentinel has either failed or answered a question sent at or after the
 // given instant. If most Sentinels name a server other than s.primary, it also waits for the named servers to tell their roles.
 func (s *Set) awaitHealthy(ctx context.Context, asked clock.Instant, limit time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	s.await(ctx, func() bool {
+	s.await(ctx, time.After(limit), func() bool {
 		if s.primary != nil && s.primary.rival != "" && s.servers.anyOpen() {
 			return false
 		}
@@ -168,9 +168,9 @@ func (s *Set) find(ctx context.Context) (*term, error) {
 	asked, _ := s.refresh()
 	hasNamed := func(m *member) bool { return m.named != "" && !m.owes(asked) }
 	owes := func(m *member) bool { return m.owes(asked) }
-	s.await(ctx, func() bool { return slices.ContainsFunc(s.members, hasNamed) || !slices.ContainsFunc(s.members, owes) })
+	s.await(ctx, nil, func() bool { return slices.ContainsFunc(s.members, hasNamed) || !slices.ContainsFunc(s.members, owes) })
 	s.awaitHealthy(ctx, asked, s.patience())
-	s.await(ctx, func() bool { return s.primary != nil || s.majority() != "" || !s.servers.anyOpen() })
+	s.await(ctx, nil, func() bool { return s.primary != nil || s.majority() != "" || !s.servers.anyOpen() })
 
 	s.mu.Lock()
 	defer s.mu.Unlock()

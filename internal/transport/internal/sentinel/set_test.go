@@ -107,7 +107,7 @@ func TestSetFollowsAMajorityOnNewConnections(t *testing.T) {
 		w.change(func(f *fake) { f.names = "b"; disconnect(f) }, 1, 2)
 		require.Less(w.t, use(conn, time.Minute), noticed)
 		w.connect("b")
-		require.Empty(w.t, w.reported())
+		require.NoError(w.t, w.Err())
 	})
 }
 
@@ -124,7 +124,7 @@ func TestNewSetRefusesToGuessBetweenTwoPrimaries(t *testing.T) {
 func TestHungSentinelDelaysOneReplyByAQuarterOfTheNodeTimeout(t *testing.T) {
 	inWorld(t, 3, allNameA, func(w *world) {
 		conn := w.connect("a")
-		w.change(func(f *fake) { f.hangs = true }, 0)
+		w.change(hang, 0)
 		for _, want := range []time.Duration{nodeTimeout / 4, 3 * time.Millisecond} {
 			time.Sleep(10 * time.Second)
 			took, err := roundTrip(conn)
@@ -137,26 +137,24 @@ func TestHungSentinelDelaysOneReplyByAQuarterOfTheNodeTimeout(t *testing.T) {
 	})
 }
 
-func TestWithoutSentinelsAnOpenConnectionGoesOnAndThatIsReported(t *testing.T) {
+func TestWithoutSentinelsConnectionsFailUntilOneIsBack(t *testing.T) {
 	for cause, fail := range map[string]func(*fake){
 		"connection refused": crash,
-		"no answer in time":  func(f *fake) { f.hangs = true },
+		"no answer in time":  hang,
 	} {
 		inWorld(t, 3, allNameA, func(w *world) {
 			conn := w.connect("a")
 			w.change(fail, 0, 1, 2)
-			require.Equal(w.t, time.Minute, use(conn, time.Minute))
+			require.Less(w.t, use(conn, time.Minute), maxSilence+3*replyLimit)
 			require.ErrorContains(w.t, w.Err(), cause)
 			_, err := w.Dial(w.t.Context(), "tcp", "")
 			require.ErrorContains(w.t, err, "no Sentinel names the primary: s0:1, s1:1, s2:1: ")
 
 			w.change(func(f *fake) { f.down, f.hangs, f.names = false, false, "b" }, 1)
-			require.Less(w.t, use(conn, time.Minute), replyLimit+noticed)
+			time.Sleep(2 * replyLimit)
+			conn = w.connect("b")
 			require.NoError(w.t, w.Err())
-			w.connect("b")
-			require.Len(w.t, w.reported(), 2)
-			require.ErrorContains(w.t, w.reported()[0], cause)
-			require.NoError(w.t, w.reported()[1])
+			require.Equal(w.t, time.Minute, use(conn, time.Minute))
 		})
 	}
 }
@@ -172,7 +170,7 @@ func TestOtherSentinelsStandInWhileThoseOfTheURLAreDown(t *testing.T) {
 		w.change(naming("b"), 1, 2)
 		require.Less(w.t, use(conn, time.Minute), noticed)
 		conn = w.connect("b")
-		require.Empty(w.t, w.reported())
+		require.NoError(w.t, w.Err())
 
 		w.change(func(f *fake) { f.down, f.names = false, "b" }, 0)
 		use(conn, time.Second)
@@ -182,23 +180,13 @@ func TestOtherSentinelsStandInWhileThoseOfTheURLAreDown(t *testing.T) {
 	})
 }
 
-func TestBlockedLogDoesNotKeepTheSetFromReconnecting(t *testing.T) {
-	inWorld(t, 1, []string{"a"}, func(w *world) {
-		w.logMu <- struct{}{}
-		defer func() { <-w.logMu }()
-		conn := w.connect("a")
-		w.change(crash, 0)
-		use(conn, time.Second)
-		w.change(func(f *fake) { f.down, f.names = false, "b" }, 0)
-		require.Less(w.t, use(conn, time.Minute), noticed)
-	})
-}
-
 func TestDialWaitsForTheSlowLookUpOfASentinel(t *testing.T) {
 	inWorld(t, 1, allNameA, func(w *world) {
 		w.change(func(f *fake) { f.lookUp = 8 * time.Second }, 0)
+		meanwhile := make(chan error, 1)
+		time.AfterFunc(replyLimit+time.Millisecond, func() { meanwhile <- w.Err() })
 		conn := w.connect("a")
-		require.ErrorContains(w.t, w.reported()[0], "the look-up of s0:1 has taken 1s")
+		require.ErrorContains(w.t, <-meanwhile, "the look-up of s0:1 has taken 1s")
 
 		w.change(disconnect, 0)
 		w.change(naming("b"), 0, 1, 2)
@@ -245,7 +233,9 @@ func TestSentinelsOfAnotherSetDoNotStandIn(t *testing.T) {
 			conn := w.connect("a")
 			w.change(func(f *fake) { f.names, f.set, f.site = "b", known.set, known.site }, 1, 2)
 			w.change(crash, 0)
-			require.Equal(t, isFollowed, use(conn, 2*maxDissent) < 2*maxDissent)
+			require.Less(t, use(conn, time.Minute), maxSilence+noticed)
+			primary, _ := w.Primary(w.t.Context())
+			require.Equal(t, isFollowed, primary == "b:1")
 			require.Equal(t, !isFollowed, strings.Contains(fmt.Sprint(w.Err()), "another set"))
 		})
 	}

@@ -1,0 +1,70 @@
+package recovery
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
+)
+
+// withSentinelURL runs a test with a Sentinel set, and a Locker that has its URL.
+func withSentinelURL(t *testing.T, test func(t *testing.T, s *site, l *redlock.Locker), opts ...redlock.Option) {
+	world.Run(t, 0, func(t *testing.T, w *world.World) {
+		s := newSite(w, sentinelSet, 1)
+		l, _ := setUp{kind: sentinelSet, byURL: true}.open(s, opts...)
+		test(t, s, l)
+	})
+}
+
+func TestRenewalsAndAcquiresFailWhileMostSentinelsAreSilentEvenWithoutTheGuard(t *testing.T) {
+	withSentinelURL(t, func(t *testing.T, s *site, l *redlock.Locker) {
+		held, err := l.TryAcquire(t.Context(), "held", time.Hour)
+		require.NoError(t, err)
+		silent := s.sentinels[1:]
+		for _, v := range silent {
+			v.Stop()
+		}
+		time.Sleep(2*time.Second + time.Millisecond)
+		renewErr := held.Renew(t.Context(), time.Hour)
+		_, acquireErr := l.TryAcquire(t.Context(), "free", time.Hour)
+		for _, err := range []error{renewErr, acquireErr} {
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+			require.ErrorContains(t, err, silent[0].Addr)
+			require.ErrorContains(t, err, silent[1].Addr)
+		}
+
+		dials, commands := s.dials.Load(), s.commands.Load()
+		time.Sleep(time.Minute)
+		t.Logf("a minute of the outage: %d dials, %d commands", s.dials.Load()-dials, s.commands.Load()-commands)
+
+		silent[0].start(true)
+		time.Sleep(settle)
+		require.NoError(t, held.Renew(t.Context(), time.Hour))
+		require.NoError(t, useFreeKeys(s, l))
+	}, redlock.WithRestartGuard(redlock.GuardOff))
+}
+
+func TestLockOutlivesAnOutageOfAllSentinelsForHalfItsTTLButNotALongerOne(t *testing.T) {
+	const ttl = 8 * time.Second
+	for outage, isLost := range map[time.Duration]bool{ttl / 2: false, ttl + 2*time.Second: true} {
+		for phase := time.Duration(0); phase < ttl/2; phase += 250 * time.Millisecond { // of the renewals
+			withSentinelURL(t, func(t *testing.T, s *site, l *redlock.Locker) {
+				held, err := l.TryAcquire(t.Context(), "held", ttl, redlock.AutoRenew())
+				require.NoError(t, err)
+				time.Sleep(ttl + phase)
+				for _, v := range s.sentinels {
+					v.Stop()
+				}
+				time.Sleep(outage)
+				for _, v := range s.sentinels {
+					v.start(true)
+				}
+				time.Sleep(ttl)
+				require.Equal(t, isLost, held.Err() != nil, "an outage of %v after %v: %v", outage, phase, held.Err())
+			})
+		}
+	}
+}
