@@ -123,8 +123,8 @@ func (m *metrics) watch(meter metric.Meter, l *redlock.Locker) (metric.Registrat
 	queued := gauge("redlock.node.queued", "Calls waiting for the node.")
 	debts := gauge("redlock.node.debts", "Releases owed to the node.")
 	polling := gauge("redlock.node.polling", "1 if the node cannot wake waiters, so they poll.")
-	unguarded := gauge("redlock.node.unguarded", "1 if restarts of the node go unnoticed.")
-	noSentinel := gauge("redlock.node.no_sentinel", "1 if no Sentinel names the primary, so a failover goes unnoticed.")
+	unguarded := gauge("redlock.node.unguarded", "1 if the node votes without telling a run_id, as with GuardOff.")
+	noSentinel := gauge("redlock.node.no_sentinel", "1 if no Sentinel names the primary.")
 	restarts, err := meter.Int64ObservableCounter("redlock.node.restarts", metric.WithDescription("Restarts noticed."))
 	errs = append(errs, err)
 	trip, err := meter.Float64ObservableGauge("redlock.node.round_trip",

@@ -95,18 +95,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot use {{ or $labels.exported_node $labels.node }} (cause: {{ $labels.cause }}). Run redlock check."
-      - alert: RedlockNodeUnguarded
-        expr: redlock_node_unguarded == 1
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }} would miss a restart of {{ or $labels.exported_node $labels.node }}, which allows two holders. Run redlock check."
-      - alert: RedlockNoSentinel
-        expr: redlock_node_no_sentinel == 1
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }} would miss a failover of {{ or $labels.exported_node $labels.node }}, because no Sentinel answers. Run redlock check."
       # A distant node raises this for ever, even if it is marked with gate=last, so exclude it here.
       - alert: RedlockNodeSlow
         expr: redlock_node_round_trip_seconds > 0.03

@@ -127,25 +127,6 @@ tests:
           - exp_labels: {severity: critical, job: app, instance: a, key: leader}
             exp_annotations: {summary: "a cannot acquire locks: too few nodes vote in time. After a restart or failover, this ends by itself within a TTL. Otherwise run redlock check."}
 
-  - name: a node that hides its run_id, and one whose Sentinels are gone
-    interval: 30s
-    input_series:
-      - {series: 'redlock_node_unguarded{job="app",instance="a",node="n1"}', values: "1x20"}
-      - {series: 'redlock_node_unguarded{job="app",instance="a",node="n2"}', values: "0x20"}
-      - {series: 'redlock_node_no_sentinel{job="app",instance="a",node="n1"}', values: "0x20"}
-      - {series: 'redlock_node_no_sentinel{job="app",instance="a",node="n2"}', values: "1x20"}
-    alert_rule_test:
-      - {eval_time: 4m, alertname: RedlockNodeUnguarded}
-      - eval_time: 6m
-        alertname: RedlockNodeUnguarded
-        exp_alerts:
-          - exp_labels: {severity: warning, job: app, instance: a, node: n1}
-            exp_annotations: {summary: "a would miss a restart of n1, which allows two holders. Run redlock check."}
-      - eval_time: 6m
-        alertname: RedlockNoSentinel
-        exp_alerts:
-          - exp_labels: {severity: warning, job: app, instance: a, node: n2}
-            exp_annotations: {summary: "a would miss a failover of n2, because no Sentinel answers. Run redlock check."}
   - name: the scraper has a label node of its own
     interval: 30s
     input_series:

@@ -28,7 +28,7 @@
 //	redlock_node_up{node}                          1 or 0
 //	redlock_node_error{node,cause}                 1, only while the node is not up
 //	redlock_node_polling{node}                     1 if the node cannot wake waiters, so they poll
-//	redlock_node_unguarded{node}                   1 if its restarts go unnoticed, which allows two holders
+//	redlock_node_unguarded{node}                   1 if it votes without telling a run_id, as with GuardOff
 //	redlock_node_no_sentinel{node}                 1 if no Sentinel of its URL names the primary
 //	redlock_node_round_trip_seconds{node}
 //	redlock_node_queued{node}, redlock_node_debts{node}

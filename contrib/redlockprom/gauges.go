@@ -32,8 +32,8 @@ var (
 		node("debts", "Releases owed to the node.", gauge, debts),
 		node("restarts_total", "Restarts noticed.", total, restarts),
 		node("polling", "1 if the node cannot wake waiters, so they poll.", gauge, isPolling),
-		node("unguarded", "1 if restarts of the node go unnoticed.", gauge, isUnguarded),
-		node("no_sentinel", "1 if no Sentinel names the primary, so a failover goes unnoticed.", gauge, hasNoSentinel),
+		node("unguarded", "1 if the node votes without telling a run_id, as with GuardOff.", gauge, isUnguarded),
+		node("no_sentinel", "1 if no Sentinel names the primary.", gauge, hasNoSentinel),
 	}
 )
 

@@ -18,7 +18,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alicebob/miniredis/v2"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/redis/go-redis/v9"
@@ -189,14 +188,6 @@ func TestEveryAlertFiresOnRealServersAndTheDashboardHasData(t *testing.T) {
 	require.NoError(t, admin.ConfigSet(t.Context(), "requirepass", "changed").Err())
 	require.NoError(t, admin.ClientKillByFilter(t.Context(), "type", "normal").Err())
 	p.eventually(`ALERTS{alertname="RedlockNodeMisconfigured",cause="auth"}`, p.finds)
-
-	hiding := miniredis.RunT(t) // it tells no run_id
-	blind, err := redlock.Open([]string{hiding.Addr(), "redis+sentinel://" + nodes[2].Addr() + "?master_name=m"})
-	require.NoError(t, err)
-	defer func() { _ = blind.Close() }()
-	metrics.Watch(blind)
-	p.eventually("RedlockNodeUnguarded", p.fires)
-	p.eventually("RedlockNoSentinel", p.fires)
 }
 
 // troubles are what a Locker told, apart from its metrics. On a busy machine nodes that are well may
