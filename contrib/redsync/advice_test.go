@@ -3,13 +3,16 @@ package redsync_test
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/alicebob/miniredis/v2"
 	"github.com/alicebob/miniredis/v2/server"
 	goredislib "github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/contrib/redsync"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -20,6 +23,16 @@ func TestAdviceOnTheGuardNamesTheVariableAndWorks(t *testing.T) {
 			node.Server().SetPreHook(func(peer *server.Peer, command string, _ ...string) (answered bool) {
 				if command == "INFO" {
 					peer.WriteError("ERR unknown command 'info'")
+				}
+				return command == "INFO"
+			})
+			return goredislib.NewClient(&goredislib.Options{Addr: node.Addr()})
+		},
+		"a server without a run_id": func(t *testing.T) *goredislib.Client {
+			node := miniredis.RunT(t)
+			node.Server().SetPreHook(func(peer *server.Peer, command string, _ ...string) (answered bool) {
+				if command == "INFO" {
+					peer.WriteBulk("role:master\r\nuptime_in_seconds:9000\r\n")
 				}
 				return command == "INFO"
 			})
@@ -51,4 +64,29 @@ func TestAdviceOnTheGuardNamesTheVariableAndWorks(t *testing.T) {
 			require.NoError(t, over(t, client).NewMutex("job").Lock())
 		})
 	}
+}
+
+func TestAUserWithFewKeysIsToldAfterAFailoverWhichRightItNeeds(t *testing.T) {
+	servers := redistest.ForTest(t, 2)
+	require.NoError(t, servers[1].Kill())
+	host, port, _ := strings.Cut(servers[1].Addr(), ":")
+	admin := goredislib.NewClient(&goredislib.Options{Addr: servers[0].Addr()})
+	shop := goredislib.NewClient(&goredislib.Options{Addr: servers[0].Addr(), Username: "shop", Password: "pw"})
+	t.Cleanup(func() { _, _ = admin.Close(), shop.Close() })
+	require.NoError(t, admin.Do(t.Context(), "replicaof", host, port).Err())
+	require.NoError(t, admin.Do(t.Context(), "replicaof", "no", "one").Err())
+	require.NoError(t, admin.Do(t.Context(), "acl", "setuser", "shop", "on", ">pw", "~shop:*", "+@all", "-@dangerous", "+info").Err())
+	tryInNewProcess := func() error {
+		rs := over(t, shop)
+		defer func() { _ = rs.Close() }()
+		return rs.NewMutex("shop:job", redsync.WithExpiry(2*time.Minute)).TryLock()
+	}
+
+	err := tryInNewProcess()
+	require.ErrorContains(t, err, "the keys redlock-greeting*")
+	require.NotContains(t, err.Error(), "KeyPrefix")
+
+	require.NoError(t, admin.Do(t.Context(), "acl", "setuser", "shop", "~redlock-greeting*").Err())
+	require.ErrorContains(t, tryInNewProcess(), "may have failed over")
+	require.NoError(t, admin.Get(t.Context(), "redlock-greeting-failover").Err())
 }

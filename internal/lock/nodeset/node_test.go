@@ -8,6 +8,8 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/transport"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // The uptime in a reply that has waited for seconds says too little about when the server started.
@@ -37,5 +39,21 @@ func TestKnownNodeWithoutARunIDIsAskedAgain(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		l := w.Open()
 		require.False(t, nodesOf(l).Identify(0, "redis_version:7.0.15", world.Now()))
+	})
+}
+
+// oldTenure is Sentinels that have named the same primary for an hour.
+type oldTenure struct{ transport.Sentinels }
+
+func (oldTenure) Tenure() (time.Duration, bool) { return time.Hour, true }
+
+// The Sentinels have failed over and back while the Locker did not hear them.
+func TestTheSentinelsOldTenureDoesNotDateALaterPromotionOfTheSameServer(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		id := wire.Identity{RunID: nodesOf(l).Node(0).Identity().RunID(), History: "abcdef12", Promoted: world.Now()}
+		nodesOf(l).IdentifyBy(oldTenure{}, 0, id)
+		_, err := l.TryAcquire(t.Context(), "orders", 2*time.Minute)
+		require.ErrorContains(t, err, "may have failed over")
 	})
 }

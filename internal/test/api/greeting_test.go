@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alicebob/miniredis/v2"
 	"github.com/alicebob/miniredis/v2/server"
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
@@ -61,25 +62,75 @@ func TestAnUnfinishedLoginGrantsNoLockAndTellsWhy(t *testing.T) {
 	}
 }
 
-func TestANodeThatLacksTheSectionsOfINFOVotesAndIsReportedUntilItTells(t *testing.T) {
-	for _, reply := range []string{
-		"ERR wrong number of arguments for 'info' command", "ERR section (server) is not supported",
-	} {
-		world.Run(t, 1, func(t *testing.T, w *world.World) {
-			var log logbook
-			refuse(w.Nodes[0], "INFO", reply)
-			l := w.Open(redlock.WithLogger(log.logger()))
-			time.Sleep(time.Minute)
-			w.Hold(l, "orders", time.Minute)
-			require.Contains(t, l.Stats().Nodes[0].Unguarded, reply)
-			require.Equal(t, 1, log.count("restarts go unnoticed"))
-			require.Contains(t, findings(w, checked(w, l)), "warning no-run-id 0")
+func TestMiniredisVotesAndIsReportedUntilItTellsARunID(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		const reply = "ERR section (server) is not supported"
+		refuse(w.Nodes[0], "INFO", reply)
+		l := w.Open()
+		time.Sleep(time.Minute)
+		w.Hold(l, "orders", time.Minute)
+		require.Contains(t, l.Stats().Nodes[0].Unguarded, reply)
+		require.Contains(t, findings(w, checked(w, l)), "warning no-run-id 0")
 
-			w.Nodes[0].Answer(nil)
-			time.Sleep(time.Second)
-			require.Empty(t, l.Stats().Nodes[0].Unguarded)
-			w.Hold(l, "stock", time.Minute)
-		})
+		w.Nodes[0].Answer(nil)
+		time.Sleep(time.Second)
+		require.Empty(t, l.Stats().Nodes[0].Unguarded)
+		w.Hold(l, "stock", time.Minute)
+	})
+}
+
+func TestMiniredisVotesThroughAClusterClient(t *testing.T) {
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{miniredis.RunT(t).Addr()}})
+	t.Cleanup(func() { _ = client.Close() })
+	l, err := redlock.New([]redis.UniversalClient{client}, redlock.WithNodeTimeout(10*time.Second))
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = l.Close() })
+	require.NoError(t, l.TryDo(t.Context(), "orders", time.Minute, succeed))
+}
+
+func TestANodeWithoutARunIDVotesOnlyIfTheGuardIsOff(t *testing.T) {
+	tell := func(info string) func(*world.Node) {
+		return func(f *world.Node) {
+			f.Answer(func(c *server.Peer, command string) bool {
+				isInfo := strings.HasPrefix(command, "INFO")
+				if isInfo {
+					c.WriteBulk(info)
+				}
+				return isInfo
+			})
+		}
+	}
+	for name, hide := range map[string]func(*world.Node){
+		"no field":   tell("role:master\r\nuptime_in_seconds:9000\r\n"),
+		"zero":       tell("run_id:0\r\nrole:master\r\nuptime_in_seconds:9000\r\n"),
+		"no section": func(f *world.Node) { refuse(f, "INFO", "ERR wrong number of arguments for 'info' command") },
+	} {
+		for kind, open := range map[string]func(*world.World, ...redlock.Option) *redlock.Locker{
+			"servers": (*world.World).Open, "wrapped": (*world.World).OpenHidden, "Cluster": openSharded,
+		} {
+			t.Run(name+"/"+kind, func(t *testing.T) {
+				world.Run(t, 2, func(t *testing.T, w *world.World) {
+					w.Each(hide)
+					l := open(w)
+					err := requirePause(t, l)
+					require.ErrorContains(t, err, "run_id")
+					require.ErrorContains(t, err, "GuardOff")
+					require.False(t, l.Stats().Nodes[0].Up)
+					require.Empty(t, l.Stats().Nodes[0].Unguarded)
+					found := findingsByCode(t, l)
+					require.Contains(t, found["vote-withheld"], "GuardOff")
+					require.NotContains(t, found, "no-run-id")
+
+					trusting := open(w, redlock.WithRestartGuard(redlock.GuardOff))
+					w.Hold(trusting, "stock", time.Minute)
+					require.NotEmpty(t, trusting.Stats().Nodes[0].Unguarded)
+
+					w.Each(func(f *world.Node) { f.Answer(nil) })
+					time.Sleep(11 * time.Second)
+					w.Hold(l, "orders", time.Minute)
+				})
+			})
+		}
 	}
 }
 
@@ -148,36 +199,31 @@ func TestAnOldServerWithoutHELLOAndCLIENTSETINFOWorks(t *testing.T) {
 	}
 }
 
-func TestANodeWithoutTheSectionsOfINFOIsUnknownNotWithheld(t *testing.T) {
-	for _, reply := range []string{
-		"ERR section (server) is not supported",
-		"ERR syntax error",
-	} {
-		for name, open := range openAndNew {
-			t.Run(name+", "+reply, func(t *testing.T) {
-				world.Run(t, 3, func(t *testing.T, w *world.World) {
-					mute := func(f *world.Node) {
-						f.SetRunID("")
-						f.Fail(refusing(reply, "INFO"))
-					}
-					w.Each(mute)
-					l := open(w)
-					k := w.Hold(l, "orders", 10*time.Second)
-					time.Sleep(time.Millisecond)
-					require.Equal(t, 3, k.Nodes())
-					require.NoError(t, k.Renew(t.Context(), 10*time.Second))
-					require.NoError(t, k.Release(t.Context()))
-					w.Each(func(f *world.Node) { f.Stop(); f.StartEmpty(); mute(f) })
-					notice(w, l)
-					w.Hold(l, "orders", 10*time.Second)
-					time.Sleep(3 * time.Second)
-					for _, n := range l.Stats().Nodes {
-						require.True(t, n.Up)
-						require.Zero(t, n.Restarts, "not known, and not claimed")
-					}
-				})
+func TestTheRestartsOfMiniredisAreUnknownAndWithholdNoVote(t *testing.T) {
+	for name, open := range openAndNew {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				mute := func(f *world.Node) {
+					f.SetRunID("")
+					f.Fail(refusing("ERR section (server) is not supported", "INFO"))
+				}
+				w.Each(mute)
+				l := open(w)
+				k := w.Hold(l, "orders", 10*time.Second)
+				time.Sleep(time.Millisecond)
+				require.Equal(t, 3, k.Nodes())
+				require.NoError(t, k.Renew(t.Context(), 10*time.Second))
+				require.NoError(t, k.Release(t.Context()))
+				w.Each(func(f *world.Node) { f.Stop(); f.StartEmpty(); mute(f) })
+				notice(w, l)
+				w.Hold(l, "orders", 10*time.Second)
+				time.Sleep(3 * time.Second)
+				for _, n := range l.Stats().Nodes {
+					require.True(t, n.Up)
+					require.Zero(t, n.Restarts, "not known, and not claimed")
+				}
 			})
-		}
+		})
 	}
 }
 

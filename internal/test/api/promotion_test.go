@@ -27,6 +27,7 @@ type oldServer struct {
 	started     time.Time
 	replication atomic.Pointer[string]
 	replicas    string // the reply to CLIENT LIST, which is denied if this is ""
+	statistics  string // the reply to INFO commandstats, which is an error if it begins with -
 	deniesKey   bool
 	isLoading   atomic.Bool
 }
@@ -45,6 +46,10 @@ func newOldServer(n *world.Node) *oldServer {
 			c.WriteBulk("loading:1\r\n")
 		case command == "INFO", command == "INFO replication":
 			c.WriteBulk(about + *s.replication.Load())
+		case command == "INFO commandstats" && strings.HasPrefix(s.statistics, "-"):
+			c.WriteError(s.statistics[1:])
+		case command == "INFO commandstats":
+			c.WriteBulk(s.statistics)
 		case command == "CLIENT list type slave" && s.replicas != "":
 			c.WriteBulk(s.replicas)
 		case command == "CLIENT list type slave", strings.Contains(command, "redlock-greeting-") && s.deniesKey:
@@ -72,7 +77,7 @@ func requireFirstLockAfter(w *world.World, want time.Duration) {
 }
 
 func TestANewLockerWaitsUntilAPromotedServerHasBeenThePrimaryForATTL(t *testing.T) {
-	const online, whole = "slave0:ip=b,port=1,state=online\r\n", pauseLength + time.Second
+	const online, whole = "connected_slaves:1\r\n", pauseLength + time.Second
 	replica := func(age int, command string) string {
 		return fmt.Sprintf("id=7 addr=b:1 name= age=%d idle=0 flags=S cmd=%s user=default\n", age, command)
 	}
@@ -93,7 +98,7 @@ func TestANewLockerWaitsUntilAPromotedServerHasBeenThePrimaryForATTL(t *testing.
 		"no right to list a replica":       {info: online, waits: whole, stores: "abcdef12 1000"},
 		"no right to the key":              {deniesKey: true, info: online, replicas: replica(11, "replconf"), waits: whole - 10*time.Second},
 		"neither right, and no replica":    {deniesKey: true, waits: whole},
-		"neither right, and a replica":     {deniesKey: true, info: online},
+		"neither right, and a replica":     {deniesKey: true, info: online, waits: whole},
 	} {
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 1, func(t *testing.T, w *world.World) {
@@ -250,10 +255,18 @@ func TestTheFirstContactWithADistantServerHasTimeToDateItsPromotion(t *testing.T
 }
 
 func TestAUserWhoCannotStoreTheRecordIsToldWhyEachProcessWaits(t *testing.T) {
-	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		newOldServer(w.Nodes[0]).promote("abcdef12").deniesKey = true
-		require.ErrorContains(t, requirePause(t, w.Open()), "in each process until you allow this user the keys redlock-greeting*")
-	})
+	for _, info := range []string{"", "connected_slaves:1\r\n"} {
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			newOldServer(w.Nodes[0]).promote("abcdef12", info).deniesKey = true
+			var log logbook
+			l := w.OpenNow(redlock.WithLogger(log.logger()))
+			w.Hold(l, "first", pauseTTL)
+			for _, text := range []string{log.String(), requirePause(t, l).Error()} {
+				require.Contains(t, text, "in each process until you allow this user the keys redlock-greeting*")
+				require.Contains(t, text, "WithKeyPrefix")
+			}
+		})
+	}
 }
 
 func TestAServerThatNeverAnswersTheQuestionsForItsRecordGoesDown(t *testing.T) {

@@ -2,12 +2,12 @@ package e2e
 
 import (
 	"bytes"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
@@ -114,7 +114,7 @@ func (b *syncBuffer) String() string {
 	return b.text.String()
 }
 
-func TestClusterThatHidesItsPrimariesIsReportedAndAskedAgain(t *testing.T) {
+func TestClusterThatHidesItsPrimariesHasNoVoteUntilItTells(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
@@ -136,21 +136,22 @@ func TestClusterThatHidesItsPrimariesIsReportedAndAskedAgain(t *testing.T) {
 				}
 				return rule(command)
 			})
-			var log syncBuffer
 			d := deployment{relayedCluster(cluster, kind, relay)}
-			l := d.open(t, redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
-			excludesRenewsAndReleases(t, l, d.open(t), unused("key"))
-
-			require.Contains(t, l.Stats().Nodes[0].Unguarded, "the cluster refuses INFO")
-			require.Equal(t, 1, strings.Count(log.String(), "restarts go unnoticed"), log.String())
+			l := overClients(t, []redis.UniversalClient{d[0].connect(t)})
+			_, err := l.TryAcquire(t.Context(), unused("key"), time.Minute)
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+			require.ErrorContains(t, err, "the cluster refuses INFO")
 			report, err := l.Check(t.Context())
 			require.NoError(t, err)
 			require.True(t, slices.ContainsFunc(report.Findings, func(f check.Finding) bool {
-				return f.Code == "no-run-id" && f.Severity == check.Critical
+				return f.Code == "vote-withheld" && f.Severity == check.Critical
 			}), "%v", report.Findings)
 
+			off := redlock.WithRestartGuard(redlock.GuardOff)
+			excludesRenewsAndReleases(t, d.open(t, off), d.open(t, off), unused("key"))
+
 			allowed.Store(true)
-			eventually(t, func() bool { return l.Stats().Nodes[0].Unguarded == "" })
+			eventually(t, func() bool { return l.Stats().Nodes[0].Up })
 			take(t, l, unused("key"))
 		})
 	}

@@ -51,6 +51,26 @@ func TestANewLockerGetsNoKeyFromAServerThatHasJustBeenPromotedInAFailover(t *tes
 	require.Contains(t, fmt.Sprint(report.Findings), "each new client waits for a TTL: give the user ~redlock-greeting*")
 }
 
+// The server never reaches its primary, so its own first replica makes it forget that it had another history.
+func TestAFirstReplicaHidesNoPromotionFromANewLocker(t *testing.T) {
+	t.Parallel()
+	servers := redistest.ForTest(t, 3, "--repl-diskless-sync", "no")
+	admin := plainClient(t, servers[0])
+	require.NoError(t, servers[2].Kill())
+	follow := func(replica *redis.Client, addr string) {
+		host, port, _ := strings.Cut(addr, ":")
+		require.NoError(t, replica.Do(t.Context(), "replicaof", host, port).Err())
+	}
+	follow(admin, servers[2].Addr())
+	require.NoError(t, admin.Do(t.Context(), "replicaof", "no", "one").Err())
+	follow(plainClient(t, servers[1]), servers[0].Addr())
+	eventually(t, func() bool {
+		id := wire.ReadInfo(admin.Info(t.Context()).Val())
+		return id.HasReplica && !id.WasReplica
+	})
+	requireFailoverPause(t, openURLs(t, redistest.URLs(servers[:1])), "orders")
+}
+
 func TestANewLockerPausesOnlyTheShardOfAClusterThatHasFailedOver(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -75,7 +95,7 @@ func TestCheckNamesTheRightsWithoutWhichAFailoverCannotBeDated(t *testing.T) {
 	require.NoError(t, plainClient(t, servers[1]).Do(t.Context(), "replicaof", host, port).Err())
 	eventually(t, func() bool { return wire.InfoField(admin.Info(t.Context()).Val(), "connected_slaves") == "1" })
 	for i, c := range []struct{ keys, list, want string }{
-		{"~app:*", "-client", `may take a lost key: give the user ~redlock-greeting\* and \+client\|list$`},
+		{"~app:*", "-client", `each new client waits for a TTL: give the user ~redlock-greeting\* and \+client\|list$`},
 		{"~*", "-client", `longer than needed after a failover: give the user \+client\|list$`},
 		{"~*", "+client", `failover\)$`},
 	} {

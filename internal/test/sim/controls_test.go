@@ -99,11 +99,7 @@ var basicControls = []control{
 	}}},
 	{name: "a node that stops telling its run_id counts", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"internal/lock/nodeset/node.go",
-		"!known && wire.IsLasting(err)",
-		"wire.IsLasting(err)",
-	}, {
-		"internal/lock/nodeset/node.go",
-		"case known && info.RunID == \"\":",
+		"case info.RunID == \"\":",
 		"case false:",
 	}, {
 		"internal/lock/guard/judge.go",

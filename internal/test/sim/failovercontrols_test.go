@@ -4,12 +4,12 @@ package sim
 var failoverControls = []control{
 	{name: "a failover has no record", rule: OneHolder, episode: "lossy failover", mutations: []mutation{{
 		"internal/transport/internal/handshake/promotion.go",
-		`if id == "" || g.Trusted {`,
+		`if id == "" || server.Role != wire.Primary || g.Trusted {`,
 		"if true {",
 	}, {
 		"internal/transport/node/identity.go", // or each INFO would end the connection
-		`case promotion != "" && `,
-		`case false && promotion != "" && `,
+		"case isPromoted && ",
+		"case false && isPromoted && ",
 	}}},
 	{name: "the record of a former failover counts", rule: OneHolder, episode: "lossy failover", mutations: []mutation{{
 		"internal/transport/internal/handshake/promotion.go",

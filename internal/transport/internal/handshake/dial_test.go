@@ -26,7 +26,8 @@ func withServer(t *testing.T, test func(t *testing.T, server *fakenode.Node, d *
 		defer server.End()
 		test(t, server, &Dialer{Greeter: Greeter{
 			Pulse: pulse.New(clock.Now), Scripts: []wire.Script{script}, Release: script, AsksPlain: new(atomic.Bool),
-			Settings: address.Tuned(&redis.Options{Addr: server.Addr, Dialer: server.Dial}, time.Second),
+			Promotions: &Promotions{WasSeenAsReplica: func(string) bool { return false }},
+			Settings:   address.Tuned(&redis.Options{Addr: server.Addr, Dialer: server.Dial}, time.Second),
 		}})
 	})
 }

@@ -25,7 +25,7 @@ type Greeter struct {
 	Prefix   string        // the prefix of all keys, or ""; the call of Release uses it, as an ACL may forbid other keys
 	Trusted  bool          // the restart guard is off, so a restart of the server does not matter
 
-	Promotions *Promotions  // must be set unless Trusted, or no server was promoted
+	Promotions *Promotions  // must be set unless Trusted, or no server tells a history
 	AsksPlain  *atomic.Bool // must be set unless Trusted; an earlier greeting of this node has needed plain INFO
 }
 

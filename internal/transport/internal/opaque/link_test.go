@@ -47,6 +47,7 @@ func newRig(t *testing.T, visit func(ctx context.Context, args []any)) *rig {
 	}))
 	cfg := Config{Renames: func() { r.renames = true }}
 	cfg.Greeter = handshake.Greeter{Pulse: pulse.New(clock.Now), Scripts: []wire.Script{script}, Release: script, AsksPlain: new(atomic.Bool)}
+	cfg.Greeter.Promotions = &handshake.Promotions{WasSeenAsReplica: func(string) bool { return false }}
 	cfg.Timeout = time.Second
 	var err error
 	r.link, err = New(cfg, client).Connect(t.Context(), noHistory{}, false)

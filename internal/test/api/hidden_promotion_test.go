@@ -1,0 +1,100 @@
+package api
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
+)
+
+// These tests are about a primary that shows no former history, as after its first replica has connected.
+
+const promotedOnce = "cmdstat_replicaof:calls=1,usec=9,rejected_calls=0\r\n"
+
+func (s *oldServer) leadWithoutFormerHistory(replicas int) *oldServer {
+	s.replication.Store(new(fmt.Sprintf("role:master\r\nconnected_slaves:%d\r\nmaster_replid:abcdef12\r\nmaster_replid2:0000\r\n", replicas)))
+	return s
+}
+
+func TestAPrimaryWithAReplicaCountsAsPromotedIfItHasRunREPLICAOF(t *testing.T) {
+	const whole = pauseLength + time.Second
+	for name, c := range map[string]struct {
+		statistics string
+		waits      time.Duration
+	}{
+		"REPLICAOF":       {"cmdstat_get:calls=7\r\n" + promotedOnce, whole},
+		"SLAVEOF":         {"cmdstat_slaveof:calls=10,usec=9\r\n", whole},
+		"a rejected call": {"cmdstat_replicaof:calls=0,usec=0,rejected_calls=1\r\n", 0},
+		"other commands":  {"cmdstat_replconf:calls=5\r\n", 0},
+		"no such section": {"-ERR unsupported section", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				newOldServer(w.Nodes[0]).leadWithoutFormerHistory(1).statistics = c.statistics
+				requireFirstLockAfter(w, c.waits)
+				requireFirstLockAfter(w, 0)
+			})
+		})
+	}
+}
+
+func TestAPrimaryThatIsTooBusyToTellItsCommandsHasNoVote(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		newOldServer(w.Nodes[0]).leadWithoutFormerHistory(1).statistics = "-BUSY Redis is busy running a script"
+		require.ErrorContains(t, requirePause(t, w.Open()), "BUSY")
+	})
+}
+
+func TestAPrimaryIsAskedForItsCommandsOnlyIfAReplicaMayHideAPromotion(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		s := newOldServer(w.Nodes[0]).leadWithoutFormerHistory(0)
+		s.statistics = promotedOnce
+		requireFirstLockAfter(w, 0)
+		s.leadWithoutFormerHistory(1)
+		w.Open(redlock.WithRestartGuard(redlock.GuardOff))
+		s.promote("abcdef12", "connected_slaves:1\r\n")
+		w.Open()
+		require.Empty(t, s.Commands("INFO commandstats"))
+	})
+}
+
+func TestARestoreDoesNotWaitForTheQuestionAboutCommands(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		node := w.Nodes[0]
+		k := w.Hold(w.Open(), "orders", time.Minute)
+		node.RestartEmpty()
+		s := newOldServer(node).leadWithoutFormerHistory(1)
+		time.Sleep(2 * time.Second)
+		require.Equal(t, k.Token(), s.Value("orders"))
+		require.Empty(t, s.Commands("INFO commandstats"))
+	})
+}
+
+func TestAReplicaThatBecomesAPrimaryOnAnOpenConnectionCountsAsPromoted(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		s := newOldServer(w.Nodes[0])
+		l := w.Open()
+		time.Sleep(2 * time.Hour)
+		s.leadWithoutFormerHistory(0)
+		time.Sleep(15 * time.Second)
+		require.ErrorContains(t, requirePause(t, l), "may have failed over")
+		dials := s.Dials()
+		time.Sleep(time.Minute)
+		w.Hold(l, "orders", pauseTTL)
+		require.Equal(t, dials, s.Dials())
+	})
+}
+
+// KeyDB's active replica accepts writes, but so do its peers.
+func TestAnActiveReplicaHasNoVote(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		newOldServer(w.Nodes[0]).replication.Store(new("role:active-replica\r\n"))
+		l := w.Open()
+		require.ErrorContains(t, requirePause(t, l), "replica")
+		require.False(t, l.Stats().Nodes[0].Up)
+	})
+}
