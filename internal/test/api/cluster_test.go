@@ -15,6 +15,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
+	"github.com/redlock-go/redlock/internal/test/hook"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -239,4 +240,25 @@ func TestFailuresOnOneShardAreNotPacedLikeAnOutage(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAHookThatRefusesOneKeyCostsAClusterNoOtherLock(t *testing.T) {
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		client := clientOfShards(w, w.Nodes, func(c net.Conn) net.Conn { return c })
+		client.AddHook(hook.Pipeline(func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
+			if hasCommand(commands, "forbidden") {
+				return errHouseRule
+			}
+			return send(ctx, commands)
+		}))
+		l := w.OpenClients([]redis.UniversalClient{client},
+			redlock.WithTrace(&redlock.Trace{NodeDown: func(_ string, err error) { t.Error(err) }}))
+		held := w.Hold(l, "held", time.Minute)
+		for range 20 {
+			_, err := l.TryAcquire(t.Context(), "forbidden", time.Minute)
+			require.ErrorContains(t, err, errHouseRule.Error())
+			require.NoError(t, w.Hold(l, "orders", time.Minute).Release(t.Context()))
+		}
+		require.NoError(t, held.Release(t.Context()))
+	})
 }

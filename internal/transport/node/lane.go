@@ -152,8 +152,11 @@ func (br *bridge) nextBatch() (b *batch, stale []*Call) {
 // server has restarted, confirmRun ends the connection, and the next greeting tells Hooks.Met. The node's periodic INFO is sent
 // regardless, because a hook may well stop a lane's pipeline.
 func (c *conn) confirmRun(b *batch, a Answer) {
+	if a.Err != nil {
+		return
+	}
 	runID := c.identityIn(&infoReplies{server: a.Reply}, false).RunID
-	b.identifies = a.Err == nil && runID == c.node.LatestRunID()
+	b.identifies = runID == c.node.LatestRunID()
 	if !b.identifies && runID != "" && c.left == nil {
 		c.leave(errNewRun)
 	}
