@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/jobretry"
 	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/phrase"
 )
 
@@ -139,14 +141,21 @@ func (l *Locker) allowForWait(q *request, begin clock.Instant, wasPause bool) {
 	}
 }
 
-// pauseSpread is by how much the ends of one pause can differ between machines, because each Sentinel has its own date for a failover.
-const pauseSpread = 2 * time.Second
+// These say by how much the ends of one pause can differ between machines. Each Sentinel dates a failover by when it has heard of
+// it. Sentinels exchange news every 2 s, and one that is busy can miss an exchange.
+const (
+	pauseSpread    = 2 * time.Second
+	sentinelSpread = 5 * time.Second
+)
 
 // coverPauseEnd lengthens a hold that nobody has chosen, if another machine with the same tick may still be waiting out a pause.
 func (l *Locker) coverPauseEnd(q *request) {
-	now := l.nodes.Now()
-	if end, ok := l.nodes.QuorumAt(q.forGuard(), now, true); ok && now.Since(end) < pauseSpread {
-		q.minHold = max(q.minHold, time.Second+pauseSpread)
+	now, spread := l.nodes.Now(), pauseSpread
+	if slices.ContainsFunc(l.nodes.All(), func(n *nodeset.Node) bool { return n.Sentinels != nil }) {
+		spread = sentinelSpread
+	}
+	if end, ok := l.nodes.QuorumAt(q.forGuard(), now, true); ok && now.Since(end) < spread {
+		q.minHold = max(q.minHold, time.Second+spread)
 	}
 }
 

@@ -37,7 +37,7 @@ var (
 
 	// HoldAfterPause is the redlock.AcquireOption for a MinHold that the user has not chosen, and that only keeps apart machines
 	// which ask together. The call waits for young nodes as if it had no hold, and the hold begins after that wait.
-	// At the end of a pause, the hold lasts 3 s.
+	// At the end of a pause, the hold lasts some seconds longer.
 	HoldAfterPause any
 
 	// WithoutCure is the redlock.AcquireOption for a call whose error must not advise a longer wait.

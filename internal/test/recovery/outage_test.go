@@ -1,12 +1,14 @@
 package recovery
 
 import (
+	"log/slog"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -67,4 +69,20 @@ func TestLockOutlivesAnOutageOfAllSentinelsForHalfItsTTLButNotALongerOne(t *test
 			})
 		}
 	}
+}
+
+func TestAHoldThatNobodyHasChosenOutlastsTheLagOfOtherSentinelsAfterAPause(t *testing.T) {
+	withSentinelURL(t, func(t *testing.T, s *site, _ *redlock.Locker) {
+		primary := s.primaries()[0]
+		primary.Stop()
+		primary.start(false)
+		l, _ := setUp{kind: sentinelSet, byURL: true}.open(s, redlock.WithLogger(slog.New(slog.DiscardHandler)))
+		for _, want := range []time.Duration{6 * time.Second, time.Second} {
+			k, err := l.TryAcquire(t.Context(), "tick", 5*time.Second, redlock.MinHold(time.Second),
+				seam.HoldAfterPause.(redlock.AcquireOption))
+			require.NoError(t, err)
+			require.Equal(t, want, seam.LeaseOf(k).MinHold())
+			time.Sleep(6 * time.Second)
+		}
+	})
 }
