@@ -6,7 +6,6 @@ import (
 
 	"github.com/redlock-go/redlock/check"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
-	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/transport/node"
@@ -87,8 +86,8 @@ func (t checkTarget) Suspicions() check.Suspicions {
 	}
 	if why := t.set.Guard.Denial(t.node.Index); why != nil {
 		s.Barred, s.Denied = why.Error(), true
-	} else if standing := t.set.Guard.Judge(t.node.Index, guard.Request{AnyKey: true}, now); standing.Reason == guard.Evicting {
-		s.Barred = standing.Err().Error()
+	} else if why := t.set.Guard.Memory(t.node.Index).AnyDanger(); why != nil { // the judge would look at one key's primary
+		s.Barred = why.Error()
 	}
 	if id.Runs > 1 {
 		s.Restarted = max(0, now.Ago(id.Started))

@@ -24,7 +24,7 @@ var (
 
 // Identity is what a server has said about itself. What it was not asked, or does not tell, is zero unless noted.
 type Identity struct {
-	Err   error  // its refusal of INFO server, or an error for another section that may pass
+	Err   error  // its refusal of INFO server, an error for another section that may pass, or an ACL's denial of the role
 	RunID string // see [RunName]
 	Mode  ServerMode
 
@@ -86,6 +86,9 @@ func ReadIdentity(server, persistence, replication Value) Identity {
 		if err := reply.Err(); err != nil && !IsLasting(err) {
 			id.Err = cmp.Or(id.Doubt(), err)
 		}
+	}
+	if err := replication.Err(); id.Err == nil && DeniesCommand(err) { // a user with only +info|server would miss each promotion
+		id.Err = err
 	}
 	id.readServer(server.Text)
 	id.readPersistence(persistence.Text)

@@ -31,7 +31,6 @@ type Settings struct {
 type Request struct {
 	TTL, MinHold time.Duration
 	Key          string // any key of the lock, without the Prefix; "" stands for all keys
-	AnyKey       bool   // in place of Key: the danger of eviction on any one primary of a Cluster counts
 }
 
 // Identity is what is known of a node and of its present run. A server tells its uptime in whole seconds, so its start

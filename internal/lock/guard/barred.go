@@ -2,14 +2,6 @@ package guard
 
 import "github.com/redlock-go/redlock/internal/transport/eviction"
 
-// danger returns why a node may soon evict the key of r, or nil.
-func (g *Guard) danger(node int, r Request) error {
-	if r.AnyKey {
-		return g.memory[node].AnyDanger()
-	}
-	return g.memory[node].Danger(g.Prefix, r.Key)
-}
-
 // SetDenial records that the node refuses a command without which its restarts would go unnoticed. A nil why ends that.
 func (g *Guard) SetDenial(node int, why error) { g.denials[node].Store(&why) }
 

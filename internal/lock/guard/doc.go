@@ -6,7 +6,7 @@
 //	started := g.Met(node, identity, sent, now)
 //	why := g.Judge(node, guard.Request{TTL: ttl, Key: key}, now).Err()
 //
-// Rounds, waiters, Stats, advice and Check all ask [Guard.Judge]. So a further reason to withhold a vote takes a [Reason], a
+// Rounds, waiters, Stats and advice all ask [Guard.Judge]. So a further reason to withhold a vote takes a [Reason], a
 // case there, and its text in [Standing.Err].
 //
 // The rules are the pure functions of age.go. A Cluster also has a vote on the slots that have lost no keys

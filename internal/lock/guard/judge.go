@@ -66,7 +66,7 @@ func (g *Guard) Judge(node int, r Request, now clock.Instant) Standing {
 	if why := g.Denial(node); why != nil && n.Runs == 0 {
 		return Standing{Reason: Unidentified, barred: why}
 	}
-	if why := g.danger(node, r); why != nil {
+	if why := g.memory[node].Danger(g.Prefix, r.Key); why != nil {
 		return Standing{Reason: Evicting, barred: why}
 	}
 	if n.Runs == 0 {

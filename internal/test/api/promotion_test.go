@@ -307,3 +307,22 @@ func TestAPromotionFromASnapshotIsRecordedOnceEvenIfAHolderReconnects(t *testing
 		requireFirstLockAfter(w, 0)
 	})
 }
+
+func TestAUserWhoMayNotAskForTheRoleHasNoVote(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		w.Nodes[0].Answer(func(c *server.Peer, command string) bool {
+			isDenied := strings.HasPrefix(command, "INFO") && command != "INFO server"
+			if isDenied {
+				c.WriteError("NOPERM this user has no permissions to run the 'info' command")
+			}
+			return isDenied
+		})
+		l := w.Open()
+		require.ErrorContains(t, requirePause(t, l), "add +info")
+		w.Hold(w.Open(redlock.WithRestartGuard(redlock.GuardOff)), "saves work", time.Hour)
+
+		w.Nodes[0].Answer(nil)
+		time.Sleep(2 * time.Second)
+		w.Hold(l, "orders", time.Hour)
+	})
+}

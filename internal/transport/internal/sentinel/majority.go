@@ -106,6 +106,7 @@ func (s *Set) silence() error {
 			faults = append(faults, wire.Fault{Node: m.addr, Err: cmp.Or(m.err, errNoAnswer)})
 		}
 	}
-	return newSetError(fmt.Sprintf("most Sentinels are silent, and may have promoted another primary: %v "+
-		"(locks go on when half of the URL's Sentinels answer, or one that reaches most of its set)", faults), faults.Errs()...)
+	return newSetError(fmt.Sprintf("%v, and may have promoted another primary: %v "+
+		"(locks go on when half of the URL's Sentinels answer, or one that reaches most of its set)",
+		wire.ErrSilentSet, faults), append(faults.Errs(), wire.ErrSilentSet)...)
 }
