@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
@@ -58,13 +59,15 @@ const (
 	plainWorker  = `sleep 100 & echo $!`
 	timedWorker  = `timeout 100 ` + sleeper + ` &`
 	leaderWorker = `bash -c 'set -m; sleep 100 & echo $!'`
+	// This one has lost the job's environment, as a server does that sets its title.
+	titledWorker = `bash -c 'set -m; env -i /bin/sleep 100 & echo $!'`
 	// Only its parent shows that this one belongs to the job.
 	stubbornWorker = `timeout 100 env -i /bin/sh -c 'trap "" TERM; echo $$; exec /bin/sleep 100' &`
 )
 
 func TestAWorkerWithItsOwnProcessGroupKeepsTheLock(t *testing.T) {
 	t.Parallel()
-	for _, worker := range []string{timedWorker, leaderWorker} {
+	for _, worker := range []string{timedWorker, leaderWorker, titledWorker} {
 		run := leaveBehind(t, worker)
 		assert.Contains(t, run.message, fmt.Sprintf("sleep (pid %d)", run.worker))
 		assert.NotContains(t, run.message, fmt.Sprintf("(pid %d)", run.daemon))
@@ -128,6 +131,9 @@ func TestBackgroundWorkThatIsCutOffIsNoSuccess(t *testing.T) {
 		"own group, INT":             {leaderWorker, "--grace=5s", send(syscall.SIGINT), 130},
 		"own group, HUP":             {leaderWorker, "--grace=5s", send(syscall.SIGHUP), 129},
 		"own group, TERM is ignored": {stubbornWorker, "--grace=1s", send(syscall.SIGTERM), 143},
+		"a title, TERM":              {titledWorker, "--grace=5s", send(syscall.SIGTERM), 143},
+		"a title, HUP":               {titledWorker, "--grace=5s", send(syscall.SIGHUP), 129},
+		"a title, a lost lock":       {titledWorker, "--ttl=" + witnessTTL, lose, cli.ExitLost},
 		"own group, a lost lock":     {timedWorker, "--ttl=" + witnessTTL, lose, cli.ExitLost},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -222,4 +228,45 @@ func TestTheFirstProcessOfAContainerWaitsForBackgroundWork(t *testing.T) {
 		awaitExit(t, c)
 		assert.Zero(t, c.ProcessState.ExitCode(), flags)
 	}
+}
+
+// The job's group lives on, so the worker must not have to wait for that to end.
+func TestABackgroundWorkerWithoutTheJobsEnvironmentGetsOneTERM(t *testing.T) {
+	t.Parallel()
+	const worker = `n=1000; trap "echo TERM; kill -KILL $0; n=5" TERM; echo $$; while [ $n -gt 0 ]; do n=$((n-1)); /bin/sleep 0.1; done`
+	_, i := embedded(t, 1)
+	job := `(trap "" TERM; exec sleep 100) & stubborn=$!; set -m; env -i /bin/sh -c "$0" $stubborn &`
+	c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "--grace", "6s", "job", "--", "bash", "-c", job, worker)
+	c.SysProcAttr = withoutTerminal
+	messages, err := c.StderrPipe()
+	require.NoError(t, err)
+	output := startWithOutput(t, c)
+	readPID(t, output)
+	require.Contains(t, roletest.ReadLine(t, bufio.NewReader(messages)), "--close")
+	require.NoError(t, c.Process.Signal(syscall.SIGTERM))
+	require.Equal(t, "TERM\n", roletest.ReadAll(t, output))
+	awaitExit(t, c)
+}
+
+// Each process starts the next and exits, so parents keep dying while redlock looks for their children.
+func TestARelayOfShortLivedProcessesKeepsTheLock(t *testing.T) {
+	t.Parallel()
+	_, i := embedded(t, 1)
+	done := filepath.Join(t.TempDir(), "done")
+	const relay = `run() { if [ $1 -gt 0 ]; then run $(($1-1)) & else : >"$0"; fi; }; run 300`
+	c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "job", "--", "bash", "-c", `set -m; env -i /bin/sh -c "$0" "$1" &`, relay, done)
+	c.SysProcAttr = withoutTerminal
+	require.NoError(t, c.Start())
+	awaitExit(t, c)
+	require.FileExists(t, done)
+}
+
+func TestTheFirstProcessOfAContainerWaitsForAWorkerWithoutTheJobsEnvironment(t *testing.T) {
+	t.Parallel()
+	_, i := embedded(t, 1)
+	c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "job", "--", "bash", "-c", `set -m; env -i /bin/sh -c '/bin/sleep 0.3; echo finished' &`)
+	c = isolated(t, c, "--pid", "--fork", "--mount-proc")
+	c.SysProcAttr = withoutTerminal
+	assert.Equal(t, "finished\n", roletest.ReadAll(t, startWithOutput(t, c)))
+	awaitExit(t, c)
 }

@@ -108,3 +108,18 @@ func TestAHelpFlagOfTheCommandIsNotASuccess(t *testing.T) {
 		assert.Contains(t, got.out, "Usage:", line)
 	}
 }
+
+func TestAFlagOfTheProgramInALineWithoutDashesIsNotCalledUnknown(t *testing.T) {
+	for line, want := range map[string]string{
+		"run -w 0 /tmp/poll.lock tar -zf none": "must follow after --",
+		"run job rsync --archive a b":          "must follow after --",
+		"run job head --wait soon":             "must follow after --",
+		"run job -z -- true":                   "unknown flag -z",
+		"run a b -z -- true":                   "unknown flag -z",
+		"run -z job true":                      "unknown flag -z",
+	} {
+		got := invocation{}.run(t, strings.Fields(line)...)
+		assert.Equal(t, cli.ExitUsage, got.status, line)
+		assert.Contains(t, got.err, want, line)
+	}
+}

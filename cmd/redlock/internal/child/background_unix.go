@@ -9,7 +9,7 @@ import (
 )
 
 // awaitBackground waits for the background processes of a command that has ended by itself. Those are the members of its
-// group, and its marked processes in our session, as after "timeout 60 worker &". It returns when they have ended, or when
+// group, and its other processes in our session, as after "timeout 60 worker &". It returns when they have ended, or when
 // somebody wants them to end.
 func (c *Child) awaitBackground() {
 	// A shell makes its background processes ignore Ctrl-C, so the key must come to us.
@@ -48,14 +48,14 @@ func (c *Child) forgetGroup() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.gone = true
-	c.tree.follow(0, 0)
+	c.tree.follow(0, adopter)
 	c.keeper.tell("group %d", noGroup)
 }
 
 // hasStraysInSession must be called after the group was found empty, or it would miss a process that is just leaving the group.
 func (c *Child) hasStraysInSession() bool {
 	for range sureLooks {
-		if strays(mark{variable: c.mark, inSession: true}, noGroup, 0) > 0 {
+		if len(inSession(mark{variable: c.mark, inSession: true})) > 0 {
 			return true
 		}
 	}

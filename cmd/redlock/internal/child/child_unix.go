@@ -161,7 +161,7 @@ func (c *Child) Unkept() bool {
 }
 
 // Done is closed when the command has ended and was waited for, and the terminal is ours again.
-// Unless [Config.Close] is set, Done also waits for the command's process group, and on Linux for its marked processes in
+// Unless [Config.Close] is set, Done also waits for the command's process group, and on Linux for its other processes in
 // our session. Daemons, which have left both, run on. If the command was killed or asked to end, or
 // [Config.SingleChild] is set, Done waits for all processes.
 func (c *Child) Done() <-chan struct{} { return c.over }

@@ -16,7 +16,8 @@ import (
 
 // descendants finds the processes of a command that have neither its group nor its mark, as under "su -". A process belongs
 // to the command if it is in its group, if its parent belongs, or if it shares a group or session that the command's
-// processes have made. So does an orphan that redlock has adopted. Its methods are safe for concurrent use.
+// processes have made. So does any other descendant of redlock, if that adopts the command's orphans. Its methods
+// are safe for concurrent use.
 type descendants struct {
 	mu      sync.Mutex
 	group   int  // of the command; 0 before it has started, and once it is empty, because the number may be reused
@@ -26,13 +27,14 @@ type descendants struct {
 	members   map[int]process
 	outsiders map[int]bool // so that a look reads only what is new
 	lookedAt  time.Time
-	asked     []int // see askOrphans
+	asked     []int // see signalOrphans
 }
 
 type process struct {
 	parent, group, session int
 	start                  string // tells it from a later process with its number
 	isZombie               bool
+	isAdopted              bool // it descends from the adopter, and is not a daemon that is spared
 }
 
 // outsidersLast is for how long the number of an outsider is assumed not to pass to another process unseen.
@@ -64,12 +66,12 @@ func (d *descendants) follow(group, adopter int) {
 	d.group, d.adopter = group, adopter
 }
 
-// spareDaemons leaves only the group, the processes with m, and the descendants of both as the command's processes.
+// spareDaemons leaves only the command's processes in our session, and their descendants. m finds those that were not adopted.
 func (d *descendants) spareDaemons(m mark) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.mark = m
-	d.adopter, d.members, d.outsiders = 0, nil, nil
+	d.members, d.outsiders = nil, nil
 }
 
 // note remembers the processes that belong to the command now. After their parents have ended, that may not show any more.
@@ -81,10 +83,16 @@ func (d *descendants) note() {
 	}
 	d.lookedAt = time.Now()
 	outsiders, others := make(map[int]bool), make(map[int]process)
-	for _, pid := range processes() {
-		if d.outsiders[pid] {
+	root := d.adopter
+	if root != os.Getpid() && root != os.Getppid() { // it has ended
+		root = 0
+	}
+	pids, descendants := candidates(root)
+	for i, pid := range pids {
+		if i >= descendants && d.outsiders[pid] {
 			outsiders[pid] = true
 		} else if p, ok := readProcess(pid); ok {
+			p.isAdopted = i < descendants && !isOwn(pid) && (!d.mark.inSession || p.session == ownSession)
 			others[pid] = p
 		}
 	}
@@ -99,17 +107,15 @@ func (d *descendants) note() {
 
 // takeMembers moves the processes that belong to the command from others to its result.
 func (d *descendants) takeMembers(others map[int]process) map[int]process {
-	members, made := make(map[int]process), make(map[int]bool)      // made has the numbers of groups and sessions
-	adopts := d.adopter == os.Getpid() || d.adopter == os.Getppid() // or else it has ended
+	members, made := make(map[int]process), make(map[int]bool) // made has the numbers of groups and sessions
 	hasGroup := false
 	for count := -1; count < len(members); {
 		count = len(members)
 		for pid, p := range others {
 			_, hasParent := members[p.parent]
 			isInGroup := d.group != 0 && p.group == d.group
-			isAdopted := adopts && d.adopter != 0 && p.parent == d.adopter && !isOwn(pid)
 			isKnown := d.members[pid].start == p.start
-			if !isInGroup && !hasParent && !isAdopted && !made[p.group] && !made[p.session] && !isKnown && !d.mark.isOn(pid) {
+			if !isInGroup && !hasParent && !p.isAdopted && !made[p.group] && !made[p.session] && !isKnown && !d.mark.isOn(pid) {
 				continue
 			}
 			members[pid], made[pid], hasGroup = p, true, hasGroup || isInGroup
@@ -138,17 +144,21 @@ func (d *descendants) signal(s syscall.Signal) (found int) {
 	return found
 }
 
-// askOrphans sends one SIGTERM to each process of the command that lacks m, and has no parent left that could pass the
-// signal on. Many workers drop their task at a second one.
-func (d *descendants) askOrphans(m mark) {
+// signalOrphans sends s to each process of the command outside its group that lacks m, and has no parent left that could pass the
+// signal on. A process gets SIGTERM only once, because many workers drop their task at a second one.
+func (d *descendants) signalOrphans(m mark, s syscall.Signal) {
 	d.note()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for pid, p := range d.members {
-		if _, hasParent := d.members[p.parent]; !hasParent && !slices.Contains(d.asked, pid) && !m.isOn(pid) {
-			d.asked = append(d.asked, pid)
-			p.signal(pid, syscall.SIGTERM)
+		wasAsked := s == syscall.SIGTERM && slices.Contains(d.asked, pid)
+		if _, hasParent := d.members[p.parent]; hasParent || p.group == d.group || wasAsked || m.isOn(pid) {
+			continue
 		}
+		if s == syscall.SIGTERM {
+			d.asked = append(d.asked, pid)
+		}
+		p.signal(pid, s)
 	}
 }
 

@@ -33,7 +33,7 @@ func (c *Child) awaitRest() {
 		begin := time.Now()
 		gone, killed := c.lookForGroup()
 		if gone { // only now, because the group has had its signal
-			c.tree.askOrphans(rest.mark)
+			c.tree.signalOrphans(rest.mark, syscall.SIGTERM)
 		}
 		if gone && rest.areGone(leftTo(killed)) {
 			return
@@ -134,6 +134,7 @@ func (c *Child) end(s syscall.Signal) error {
 // That nobody is there to get it is no error: look will tell.
 func (c *Child) signal(s syscall.Signal) error {
 	if c.waits && !c.free {
+		c.tree.signalOrphans(c.markToEnd(), s)    // first, or the worker of a wrapper that passes s on and exits would get it twice
 		defer strays(c.markToEnd(), c.group(), s) // after the group, which a process may be leaving
 	}
 	if c.gone || c.pgid == 0 {

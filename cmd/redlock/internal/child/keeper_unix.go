@@ -123,7 +123,6 @@ func (t *target) learn(what, value string) {
 	case "adopter":
 		t.adopter, _ = strconv.Atoi(value)
 	case "spare":
-		t.adopter = 0
 		t.mark.inSession = true
 		t.tree.spareDaemons(t.mark)
 	}

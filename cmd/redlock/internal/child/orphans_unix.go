@@ -18,11 +18,10 @@ var adopter int
 // then on it waits for orphans, which would otherwise stay as zombies. The first process of a container inherits all
 // orphans anyway. It must be called before Start, and only by a process that starts nothing but one command.
 func ReapOrphans() {
-	if os.Getpid() != 1 {
-		if !adoptOrphans() {
-			return
-		}
+	if adoptOrphans() {
 		adopter = os.Getpid()
+	} else if os.Getpid() != 1 {
+		return
 	}
 	ended := make(chan os.Signal, 1)
 	signal.Notify(ended, syscall.SIGCHLD)

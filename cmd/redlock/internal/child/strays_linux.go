@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strconv"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -16,9 +16,11 @@ import (
 
 // strays sends a signal to the processes of a command outside its group, as daemons are, and
 // returns how many there are. The mark in their environment gives them away. It misses a process
-// that has cleared its environment, or runs as another user; see [descendants].
+// that has cleared or overwritten its environment, or runs as another user; see [descendants]. Parents get the signal first,
+// because a shell whose child has died of it may end without running its trap.
 func strays(m mark, pgid int, s syscall.Signal) (found int) {
-	for _, pid := range processes() {
+	pids, _ := candidates(adopter)
+	for _, pid := range pids {
 		if !m.covers(pid) { // which saves most processes the handle
 			continue
 		}
@@ -59,7 +61,7 @@ func isMarked(pid int, mark string) bool {
 	return bytes.Contains(append([]byte{0}, environment...), []byte("\x00"+mark+"\x00"))
 }
 
-// readers are reused, because a look reads the environment of every process. With a new buffer for each, the garbage
+// readers are reused, because a look may read the environment of every process. With a new buffer for each, the garbage
 // collector would take most of the time of a look.
 var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, 64<<10) }}
 
@@ -87,7 +89,8 @@ func hasNoEnvironment(pid int) bool {
 }
 
 // isDead reports whether all processes of a group have ended, though some parents have not waited
-// for them. A group that shows no process is not dead, because hidepid hides the processes of other users.
+// for them. A group that shows no process is not dead, because hidepid hides the processes of other users. It
+// looks at all processes, because a stranger may have joined the group.
 func isDead(pgid int) (dead bool) {
 	for _, pid := range processes() {
 		if group, _ := unix.Getpgid(pid); group != pgid {
@@ -101,10 +104,12 @@ func isDead(pgid int) (dead bool) {
 	return dead
 }
 
-// backgroundNames names the living processes that are in a group or have a mark.
+// backgroundNames names the living processes of the command that are in its group or in our session.
 func backgroundNames(pgid int, m mark) (names []string) {
-	for _, pid := range processes() {
-		if group, _ := unix.Getpgid(pid); (group == pgid || m.isOn(pid)) && !isZombie(pid) {
+	awaited := inSession(m)
+	pids, _ := candidates(adopter)
+	for _, pid := range pids {
+		if group, _ := unix.Getpgid(pid); (group == pgid || slices.Contains(awaited, pid)) && !isZombie(pid) {
 			program, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
 			names = append(names, processName(string(bytes.TrimSpace(program)), pid))
 		}
@@ -115,19 +120,4 @@ func backgroundNames(pgid int, m mark) (names []string) {
 func isZombie(pid int) bool {
 	p, ok := readProcess(pid)
 	return !ok || p.isZombie
-}
-
-// processes lists all processes but this one; none if /proc is missing or shows another pid
-// namespace.
-func processes() (pids []int) {
-	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
-		return nil
-	}
-	entries, _ := os.ReadDir("/proc")
-	for _, entry := range entries {
-		if pid, err := strconv.Atoi(entry.Name()); err == nil && pid != os.Getpid() {
-			pids = append(pids, pid)
-		}
-	}
-	return pids
 }

@@ -10,10 +10,12 @@ func strays(mark, int, syscall.Signal) int { return 0 }
 // descendants finds none either.
 type descendants struct{}
 
-func (*descendants) follow(int, int)           {}
-func (*descendants) spareDaemons(mark)         {}
-func (*descendants) note()                     {}
-func (*descendants) signal(syscall.Signal) int { return 0 }
-func (*descendants) askOrphans(mark)           {}
+func (*descendants) follow(int, int)                    {}
+func (*descendants) spareDaemons(mark)                  {}
+func (*descendants) note()                              {}
+func (*descendants) signal(syscall.Signal) int          { return 0 }
+func (*descendants) signalOrphans(mark, syscall.Signal) {}
+
+func inSession(mark) []int { return nil }
 
 func adoptOrphans() bool { return false }

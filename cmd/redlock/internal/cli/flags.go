@@ -42,7 +42,9 @@ func AcceptFlocksNames(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 // -nodes=redis://….
 func FlagError(c *cobra.Command, line []string, err error) error {
 	what := "a flag is not understood"
-	if name := longFlagWithOneDash(c, line); name != "" {
+	if c.Name() == "run" && c.Flags().NArg() > 1 && !slices.Contains(line, "--") { // as in flock's "FILE tar -zf …"
+		what = "the command must follow after --, or its flags are taken for ours: " + c.UseLine()
+	} else if name := longFlagWithOneDash(c, line); name != "" {
 		what = fmt.Sprintf("-%s needs two dashes: write --%s", name, name)
 	} else if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		switch name := unknown.GetSpecifiedName(); {

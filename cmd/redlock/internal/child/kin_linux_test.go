@@ -1,0 +1,87 @@
+package child
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const chainMark = "CHAIN=1"
+
+// startChain starts a shell whose subshell has a child, and returns their ids from the top.
+func startChain(t *testing.T) (chain []int) {
+	t.Helper()
+	const link = `echo $$; if [ $1 -gt 1 ]; then /bin/sh -c "$0" "$0" $(($1-1)) & wait; else exec /bin/sleep 100; fi`
+	top := exec.Command("/bin/sh", "-c", link, link, "3")
+	top.Env = []string{chainMark}
+	out, err := top.StdoutPipe()
+	require.NoError(t, err)
+	group := startGroup(t, top)
+	t.Cleanup(func() { _ = syscall.Kill(-group, syscall.SIGKILL) })
+	chain = make([]int, 3)
+	_, err = fmt.Fscan(out, &chain[0], &chain[1], &chain[2])
+	require.NoError(t, err)
+	return chain
+}
+
+func replace[T any](t *testing.T, variable *T, value T) {
+	former := *variable
+	*variable = value
+	t.Cleanup(func() { *variable = former })
+}
+
+// Signals go out in this order, and a shell whose child has died of one may end without running its trap.
+func TestParentsComeBeforeTheirChildrenWithAndWithoutTheKernelsLists(t *testing.T) {
+	chain := startChain(t)
+	for _, hasLists := range []bool{listsChildren, false} {
+		replace(t, &listsChildren, hasLists)
+		pids, descendants := candidates(chain[0])
+		require.Equal(t, chain[1:], pids[:descendants])
+		require.Equal(t, hasLists, len(pids) == descendants, "other processes are read only without the lists")
+	}
+}
+
+func TestAChildThatIsAdoptedDuringALookIsFound(t *testing.T) {
+	const root, parent, worker = 1<<30 + 1, 1<<30 + 2, 1<<30 + 3
+	children := map[int][]int{root: {parent}}
+	replace(t, &listsChildren, true)
+	replace(t, &listedChildren, func(pid int) ([]int, bool) {
+		if pid == parent { // it has just died
+			children[root] = []int{worker}
+		}
+		return children[pid], true
+	})
+	pids, isComplete := below(root)
+	require.True(t, isComplete)
+	require.Contains(t, pids, worker)
+}
+
+// Under hidepid, the child of another user's process may be ours again, as after sudo -u.
+func TestTheChildOfAHiddenProcessIsFoundByItsEnvironment(t *testing.T) {
+	chain, listed := startChain(t), listedChildren
+	replace(t, &adopter, os.Getpid())
+	replace(t, &listedChildren, func(pid int) ([]int, bool) {
+		if pid == chain[1] {
+			return nil, false
+		}
+		return listed(pid)
+	})
+	require.Equal(t, 3, strays(mark{variable: chainMark}, noGroup, 0))
+	require.Subset(t, inSession(mark{variable: chainMark, inSession: true}), chain)
+}
+
+func TestAStrangerWithTheJobsEnvironmentIsNeitherSignalledNorAwaited(t *testing.T) {
+	job, stranger := startChain(t), startChain(t)
+	replace(t, &adopter, job[0])
+	if !listsChildren {
+		t.Skip("needs a kernel that lists the children of a process")
+	}
+	m := mark{variable: chainMark, inSession: true}
+	require.Equal(t, 2, strays(m, noGroup, 0))
+	require.False(t, slices.Contains(inSession(m), stranger[2]))
+}
