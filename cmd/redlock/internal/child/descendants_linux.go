@@ -3,6 +3,7 @@ package child
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -19,10 +20,11 @@ import (
 // processes have made. So does any other descendant of redlock, if that adopts the command's orphans. Its methods
 // are safe for concurrent use.
 type descendants struct {
-	mu      sync.Mutex
-	group   int  // of the command; 0 before it has started, and once it is empty, because the number may be reused
-	adopter int  // the process that adopts the command's orphans and no others, or 0
-	mark    mark // of further processes that belong to the command
+	mu        sync.Mutex
+	group     int  // of the command; 0 before it has started, and once it is empty, because the number may be reused
+	adopter   int  // the process that adopts the command's orphans and no others, or 0
+	mark      mark // of further processes that belong to the command
+	isDoubted bool // the adopter may be dying, so each look reads all processes
 
 	members   map[int]process
 	outsiders map[int]bool // so that a look reads only what is new
@@ -74,6 +76,13 @@ func (d *descendants) spareDaemons(m mark) {
 	d.members, d.outsiders = nil, nil
 }
 
+// doubtAdopter makes all further looks read every process.
+func (d *descendants) doubtAdopter() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.isDoubted = true
+}
+
 // note remembers the processes that belong to the command now. After their parents have ended, that may not show any more.
 func (d *descendants) note() {
 	d.mu.Lock()
@@ -88,7 +97,15 @@ func (d *descendants) note() {
 		root = 0
 	}
 	pids, descendants := candidates(root)
+	// While redlock is dying, its keeper is still its child, but the command's processes may have moved on to another parent.
+	if d.isDoubted {
+		pids = append(pids, processes()...)
+	}
+	pids = slices.AppendSeq(pids, maps.Keys(d.members))
 	for i, pid := range pids {
+		if _, isRead := others[pid]; isRead {
+			continue
+		}
 		if i >= descendants && d.outsiders[pid] {
 			outsiders[pid] = true
 		} else if p, ok := readProcess(pid); ok {

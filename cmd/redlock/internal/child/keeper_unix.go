@@ -141,6 +141,7 @@ func (t *target) isKnown() bool { return t.group != 0 }
 
 // kill ends the group, then the strays.
 func (t *target) kill() {
+	t.tree.doubtAdopter()
 	t.tree.note()
 	if t.group > 1 {
 		_ = syscall.Kill(-t.group, syscall.SIGKILL) // it may be gone

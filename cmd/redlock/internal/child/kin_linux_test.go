@@ -85,3 +85,24 @@ func TestAStrangerWithTheJobsEnvironmentIsNeitherSignalledNorAwaited(t *testing.
 	require.Equal(t, 2, strays(m, noGroup, 0))
 	require.False(t, slices.Contains(inSession(m), stranger[2]))
 }
+
+// A redlock that is being killed has closed its keeper's pipe, and may list no children any more.
+func TestTheKeeperMissesNoProcessWhileRedlockIsDying(t *testing.T) {
+	for _, hasLooked := range []bool{true, false} {
+		chain := startChain(t)
+		var keeper target
+		keeper.adopter = os.Getpid()
+		keeper.learn("group", fmt.Sprint(chain[0]))
+		if hasLooked {
+			keeper.tree.note()
+		}
+		listed := listedChildren
+		replace(t, &listedChildren, func(int) ([]int, bool) { return nil, true })
+		if !hasLooked {
+			keeper.tree.doubtAdopter()
+		}
+		keeper.tree.note()
+		listedChildren = listed
+		require.Contains(t, keeper.tree.members, chain[2])
+	}
+}

@@ -12,6 +12,7 @@ type descendants struct{}
 
 func (*descendants) follow(int, int)                    {}
 func (*descendants) spareDaemons(mark)                  {}
+func (*descendants) doubtAdopter()                      {}
 func (*descendants) note()                              {}
 func (*descendants) signal(syscall.Signal) int          { return 0 }
 func (*descendants) signalOrphans(mark, syscall.Signal) {}
