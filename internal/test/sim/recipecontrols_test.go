@@ -55,6 +55,10 @@ var recipeControls = []control{
 		"internal/lock/lease/minhold.go",
 		"l.heal(i)",
 		"",
+	}, {
+		"earlier_run.go", // or the one node that still has the hold after a single restart makes up for that
+		"if l.nodes.HaveAllRunSince(since) {",
+		"old := 0\nfor i := range l.nodes.Len() {\nif l.nodes.HasRunSince(i, since) {\nold++\n}\n}\nif old >= l.nodes.Quorum {",
 	}}},
 	{name: "a leader stays on a bare quorum", rule: LeaderStays, episode: "leaders", mutations: []mutation{{
 		"internal/lock/lease/heal.go",
