@@ -73,7 +73,8 @@ func (d *descendants) spareDaemons(m mark) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.mark = m
-	d.members, d.outsiders = nil, nil
+	d.outsiders = nil
+	maps.DeleteFunc(d.members, func(pid int, _ process) bool { return !m.covers(pid) })
 }
 
 // doubtAdopter makes all further looks read every process.
@@ -87,6 +88,11 @@ func (d *descendants) doubtAdopter() {
 func (d *descendants) note() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.look()
+}
+
+// look is note for a caller that holds d.mu.
+func (d *descendants) look() {
 	if time.Since(d.lookedAt) > outsidersLast {
 		d.outsiders = nil
 	}
@@ -109,7 +115,8 @@ func (d *descendants) note() {
 		if i >= descendants && d.outsiders[pid] {
 			outsiders[pid] = true
 		} else if p, ok := readProcess(pid); ok {
-			p.isAdopted = i < descendants && !isOwn(pid) && (!d.mark.inSession || p.session == ownSession)
+			sparesDaemons := d.mark.inSession || root == 1 // a container's first process also adopts what docker exec leaves
+			p.isAdopted = i < descendants && !isOwn(pid) && (!sparesDaemons || p.session == ownSession)
 			others[pid] = p
 		}
 	}
@@ -164,18 +171,23 @@ func (d *descendants) signal(s syscall.Signal) (found int) {
 // signalOrphans sends s to each process of the command outside its group that lacks m, and has no parent left that could pass the
 // signal on. A process gets SIGTERM only once, because many workers drop their task at a second one.
 func (d *descendants) signalOrphans(m mark, s syscall.Signal) {
-	d.note()
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if s != syscall.SIGTERM { // a daemon that is still a worker's child must not stay the command's because of a SIGWINCH
+		defer func(former map[int]process) { d.members = former }(d.members)
+	}
+	d.look()
 	for pid, p := range d.members {
-		wasAsked := s == syscall.SIGTERM && slices.Contains(d.asked, pid)
-		if _, hasParent := d.members[p.parent]; hasParent || p.group == d.group || wasAsked || m.isOn(pid) {
-			continue
-		}
-		if s == syscall.SIGTERM {
+		_, hasParent := d.members[p.parent]
+		isInGroup := d.group != 0 && p.group == d.group
+		switch {
+		case hasParent, isInGroup, m.isOn(pid):
+		case s == syscall.SIGTERM && !slices.Contains(d.asked, pid):
 			d.asked = append(d.asked, pid)
+			p.signal(pid, s)
+		case s != syscall.SIGTERM && p.session == ownSession:
+			p.signal(pid, s)
 		}
-		p.signal(pid, s)
 	}
 }
 

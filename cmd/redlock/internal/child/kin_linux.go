@@ -40,13 +40,19 @@ func below(root int) (pids []int, isComplete bool) {
 			}
 		}
 	}
-	// If a parent dies during the look, its children move to root, whose list we have already read. So read that list again.
-	for next, look := 0, 0; look < 2; look++ {
-		for visit(root); next < len(pids); next++ {
+	// If a parent dies during the look, its children move to root, whose list we have already read. So read that list until it
+	// shows nothing new.
+	const mostReads = 20
+	next := 0
+	for range mostReads {
+		if visit(root); next == len(pids) {
+			return pids, isComplete
+		}
+		for ; next < len(pids); next++ {
 			visit(pids[next])
 		}
 	}
-	return pids, isComplete
+	return pids, false
 }
 
 // listedChildren returns the children of a process. isShown is false if the process is there, but /proc hides it.

@@ -46,19 +46,40 @@ func TestParentsComeBeforeTheirChildrenWithAndWithoutTheKernelsLists(t *testing.
 	}
 }
 
-func TestAChildThatIsAdoptedDuringALookIsFound(t *testing.T) {
-	const root, parent, worker = 1<<30 + 1, 1<<30 + 2, 1<<30 + 3
-	children := map[int][]int{root: {parent}}
+// Each shell of a chain dies just before its list is read, so its child moves to root.
+func TestAChildThatIsAdoptedDuringALookIsFoundOrElseTheLookIsIncomplete(t *testing.T) {
+	const root = 1 << 30
 	replace(t, &listsChildren, true)
-	replace(t, &listedChildren, func(pid int) ([]int, bool) {
-		if pid == parent { // it has just died
-			children[root] = []int{worker}
-		}
-		return children[pid], true
-	})
-	pids, isComplete := below(root)
-	require.True(t, isComplete)
-	require.Contains(t, pids, worker)
+	for shells, isComplete := range map[int]bool{1: true, 5: true, 100: false} {
+		adopted, worker := root+1, root+1+shells
+		replace(t, &listedChildren, func(pid int) ([]int, bool) {
+			if pid == root {
+				return []int{adopted}, true
+			}
+			adopted = min(pid+1, worker)
+			return nil, true
+		})
+		pids, saysComplete := below(root)
+		require.Equal(t, isComplete, saysComplete, shells)
+		require.Equal(t, isComplete, slices.Contains(pids, worker), shells)
+	}
+}
+
+func TestASignalThatEndsNothingLeavesNoMemoryOfTheJobsProcesses(t *testing.T) {
+	var tree descendants
+	tree.follow(startChain(t)[0], 0)
+	tree.signalOrphans(mark{}, syscall.SIGWINCH)
+	require.Empty(t, tree.members)
+}
+
+func TestTheKeeperStillKnowsTheWorkersInOurSessionOnceTheCommandHasEnded(t *testing.T) {
+	chain := startChain(t)
+	var keeper target
+	keeper.learn("mark", "ANOTHER=1")
+	keeper.learn("group", fmt.Sprint(chain[0]))
+	keeper.watch()
+	keeper.learn("spare", "")
+	require.Contains(t, keeper.tree.members, chain[2])
 }
 
 // Under hidepid, the child of another user's process may be ours again, as after sudo -u.
@@ -105,4 +126,9 @@ func TestTheKeeperMissesNoProcessWhileRedlockIsDying(t *testing.T) {
 		listedChildren = listed
 		require.Contains(t, keeper.tree.members, chain[2])
 	}
+}
+
+func isZombie(pid int) bool {
+	p, ok := readProcess(pid)
+	return !ok || p.isZombie
 }

@@ -3,6 +3,7 @@ package child
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -109,15 +110,13 @@ func backgroundNames(pgid int, m mark) (names []string) {
 	awaited := inSession(m)
 	pids, _ := candidates(adopter)
 	for _, pid := range pids {
-		if group, _ := unix.Getpgid(pid); (group == pgid || slices.Contains(awaited, pid)) && !isZombie(pid) {
+		if group, _ := unix.Getpgid(pid); group != pgid && !slices.Contains(awaited, pid) {
+			continue
+		}
+		if p, _ := readProcess(pid); !p.isZombie {
 			program, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
-			names = append(names, processName(string(bytes.TrimSpace(program)), pid))
+			names = append(names, processName(cmp.Or(string(bytes.TrimSpace(program)), "a hidden process"), pid))
 		}
 	}
 	return names
-}
-
-func isZombie(pid int) bool {
-	p, ok := readProcess(pid)
-	return !ok || p.isZombie
 }
