@@ -106,3 +106,17 @@ func TestAHiddenProcessIsAskedToEndBeforeItIsKilled(t *testing.T) {
 	require.Equal(t, "TERM\n", roletest.ReadAll(t, output))
 	_ = c.Wait()
 }
+
+func TestTheFirstProcessOfAContainerAsksAHiddenProcessToEnd(t *testing.T) {
+	needSetsid(t)
+	t.Parallel()
+	const worker = `trap "echo TERM; exit" TERM; echo ready; /bin/sleep 100 & wait`
+	_, i := embedded(t, 1)
+	c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "--grace", "6s", "job", "--", "sh", "-c", hidden+`-fw /bin/sh -c "$0"`, worker)
+	c = isolated(t, c, "--pid", "--fork", "--mount-proc")
+	output := startWithOutput(t, c)
+	require.Contains(t, roletest.ReadLine(t, output), "ready")
+	require.NoError(t, syscall.Kill(childOf(t, c.Process.Pid), syscall.SIGTERM))
+	require.Equal(t, "TERM\n", roletest.ReadAll(t, output))
+	_ = c.Wait()
+}

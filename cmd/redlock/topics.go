@@ -177,8 +177,8 @@ wait for the lock, as do HUP, USR1 and USR2 at a terminal. Other signals are ign
 wait, and a standby that has just taken over gives its command 250ms to start before it passes them
 on.
 On Linux, a process with a group and an environment of its own, as under "su -", gets TERM only
-when its own parent has ended. If the signal comes while the command runs, the command's group
-must have ended too. If that parent has passed TERM on without waiting, this is the second TERM.
+when its own parent has ended, and usually only after the command's group has ended too. If that
+parent has passed TERM on without waiting for the process, this is its second.
 
 At a terminal, Ctrl-C also stops the script that has called redlock: the lock is released, the
 script gets INT, and redlock dies of it. Ctrl-\ reaches the script in the same way. Neither happens

@@ -92,9 +92,10 @@ func (c *Child) Kill() error {
 	return c.end(syscall.SIGKILL)
 }
 
-// noteDescendants must precede a signal that may end parents, unless we adopt their children.
+// noteDescendants must precede a signal that may end parents, unless we adopt their children. The first process of a
+// container adopts them, but cannot tell them from the orphans of strangers.
 func (c *Child) noteDescendants() {
-	if adopter == 0 {
+	if adopter <= 1 {
 		c.tree.note()
 	}
 }
