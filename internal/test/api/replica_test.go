@@ -53,7 +53,7 @@ func TestAReplicaThatStopsTellingItsRoleGrantsNothingUntilAPrimaryIsMet(t *testi
 			n.Answer(func(c *server.Peer, command string) bool {
 				asksForRole := command == "INFO replication" || command == "INFO"
 				if asksForRole {
-					c.WriteError("NOPERM no right to INFO")
+					c.WriteError("ERR unsupported section")
 				}
 				return asksForRole
 			})
