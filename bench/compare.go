@@ -9,10 +9,12 @@ import (
 )
 
 const compareUsage = `usage: bench compare before.json after.json
-The files are results of bench -json. Shown are the figures of both, their ratio, and what differs in the set-up.
-`
+Each file has one or more results of bench -json, all of one set-up. Shown are
+what differs between the set-ups, the medians of both, and their ratio where
+chance cannot explain it. A ratio needs five runs on each side, in turns:
+` + show.TurnsRecipe
 
-// compare is the whole of bench compare: it prints two results side by side and returns the exit status.
+// compare is the whole of bench compare: it prints the results of two files side by side and returns the exit status.
 func (c *command) compare(args []string) int {
 	if slices.ContainsFunc(args, func(a string) bool { return a == "-h" || a == "-help" || a == "--help" }) {
 		fmt.Fprint(c.stdout, compareUsage)
@@ -23,17 +25,17 @@ func (c *command) compare(args []string) int {
 			"bench compare before.json after.json, each a result of bench -json", len(args)))
 		return exitUsage
 	}
-	var both [2]*result.Result
+	var both [2]show.Side
 	for i, path := range args {
-		r, err := result.Read(path)
+		runs, err := result.Read(path)
 		if err != nil {
 			c.complain(fmt.Errorf("compare: %w", err))
 			return exitNothing
 		}
-		both[i] = r
+		both[i] = show.Side{Name: path, Runs: runs}
 	}
-	if err := show.WriteComparison(c.stdout, args[0], args[1], both[0], both[1]); err != nil {
-		c.complain(err)
+	if err := show.WriteComparison(c.stdout, both[0], both[1]); err != nil {
+		c.complain(fmt.Errorf("compare: %w", err))
 		return exitNothing
 	}
 	return exitMeasured

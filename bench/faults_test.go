@@ -60,8 +60,9 @@ func TestInterruptEndsFaultsAndSaysSo(t *testing.T) {
 	redistest.ForTest(t, 1)[0].PauseForTest(t) // skips where there is none, or none that can be paused
 	status, stdout, stderr := runInterrupted(t, "-spawn", "3", "-hold", "500ms", "-d", "1m", "-fault", "stop:0@0s+50s,stop:1@40s+1s", "-json")
 	require.Equal(t, exitInterrupted, status, stderr)
-	r, err := result.Parse([]byte(stdout))
+	runs, err := result.Parse([]byte(stdout))
 	require.NoError(t, err)
+	r := runs[0]
 	require.Regexp(t, `^bench: interrupted after .* of 1m: the result is partial\n$`, stderr)
 	require.True(t, r.Partial)
 	require.Len(t, r.Faults, 1, "the other was not begun")

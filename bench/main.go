@@ -17,7 +17,8 @@
 //
 // -sweep measures with more and more callers, nodes or distance. -json prints one document instead
 // of the table: type Result or SweepResult of internal/result. -report writes a page with charts.
-// bench compare a.json b.json prints two documents side by side.
+// bench compare a.json b.json prints the runs in two files side by side, with a ratio
+// where chance cannot explain it.
 //
 // Exit status: 0 measured; 1 no lock, no nodes, or a file not written; 2 wrong flags or
 // settings; 130 interrupted. An interrupted run prints its figures, marks them as partial, and

@@ -85,12 +85,15 @@ func (l *Load) contendingCaller(ctx context.Context, r *result.Recorder, c *cont
 }
 
 // contention sums up the contending callers after run. It is nil if callers do not contend.
-func (l *Load) contention(total *result.Recorder) *result.Contention {
+func (l *Load) contention(total *result.Recorder, nodes []result.Node) *result.Contention {
 	if len(l.contenders) == 0 {
 		return nil
 	}
 	handOvers := result.NewHistogram()
 	c := &result.Contention{LeastGrants: l.contenders[0].grants}
+	if len(l.gates) > 0 {
+		c.Gate = nodes[l.gates[0]].Node
+	}
 	for _, one := range l.contenders {
 		handOvers.Merge(one.handOvers)
 		c.LeastGrants = min(c.LeastGrants, one.grants)

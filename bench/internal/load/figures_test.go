@@ -24,7 +24,7 @@ func measured(t *testing.T, faults func(redlocktest.Set), args ...string) (r *re
 		lockers := []*redlock.Locker{nodes.Locker()}
 		require.NoError(t, new(guardPause).await(t.Context(), lockers, s))
 		nodes.Delay(5 * time.Millisecond)
-		l := newLoad(lockers, newVotes(nil, ""), s)
+		l := newLoad(t.Context(), lockers, newVotes(nil, ""), s)
 		time.AfterFunc(time.Until(l.From), func() { faults(nodes) })
 		l.Run(t.Context())
 		r = l.Result(s, "embedded", make([]result.Node, len(nodes)), false)

@@ -5,13 +5,17 @@ import (
 	"slices"
 )
 
-// assignKeys deals the keys out to the callers. Only where there are fewer keys than callers do any two
+// assignKeys deals the keys out to the callers. name returns the nth key. Only where there are fewer keys than callers do any two
 // callers share one.
-func assignKeys(prefix string, keys, callers int) [][]string {
+func assignKeys(name func(n int) string, keys, callers int) [][]string {
+	names := make([]string, keys)
+	for n := range names {
+		names[n] = name(n)
+	}
 	assigned := make([][]string, callers)
 	for n := range max(keys, callers) {
 		caller := n % callers
-		assigned[caller] = append(assigned[caller], fmt.Sprintf("%s:%d", prefix, n%keys))
+		assigned[caller] = append(assigned[caller], names[n%keys])
 	}
 	return assigned
 }

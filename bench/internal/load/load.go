@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	randv2 "math/rand/v2"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -54,6 +55,7 @@ type Load struct {
 
 	contenders []*contender // by caller; none where callers do not contend
 	contests   map[string]*contest
+	gates      []int // of the first keys, by their positions among the nodes
 }
 
 // Open prepares a load on the nodes. Its warm-up begins when Open returns. Close it after use.
@@ -75,7 +77,7 @@ func Open(
 	if errors.Is(failed, errTooYoung) {
 		return nil, errors.Join(failed, closeLockers(lockers))
 	}
-	l := newLoad(lockers, votes, s)
+	l := newLoad(ctx, lockers, votes, s)
 	if failed != nil { // callers that wait would meet it only much later
 		l.fail(failed, l.start)
 	}
@@ -94,9 +96,15 @@ func (l *Load) Close() error {
 // maxRecorders keeps thousands of callers from taking half a gigabyte for their figures.
 const maxRecorders = 256
 
-func newLoad(lockers []*redlock.Locker, votes *votes, s settings.Settings) *Load {
+func newLoad(ctx context.Context, lockers []*redlock.Locker, votes *votes, s settings.Settings) *Load {
 	stem := "redlock-bench:" + rand.Text()[:8]
-	keys := assignKeys(stem, s.Keys, s.Callers)
+	name := func(n int) string { return stem + ":" + strconv.Itoa(n) }
+	var g gates
+	if s.Contend {
+		g = rankGates(ctx, lockers[0], votes, s)
+		name = func(n int) string { return g.key(stem, n) }
+	}
+	keys := assignKeys(name, s.Keys, s.Callers)
 	if tags := votes.layout.Tags(); s.SpreadKeys && len(tags) > 0 {
 		keys = spreadKeys(stem, tags, s.Callers)
 	}
@@ -109,6 +117,7 @@ func newLoad(lockers []*redlock.Locker, votes *votes, s settings.Settings) *Load
 		votes:   votes,
 		stem:    stem,
 		keys:    keys,
+		gates:   g.order,
 	}
 	for range min(s.Callers, maxRecorders) {
 		l.recorders = append(l.recorders, result.NewRecorder(s.Duration))

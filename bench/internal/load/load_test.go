@@ -2,6 +2,7 @@ package load
 
 import (
 	"errors"
+	"strconv"
 	"testing"
 	"time"
 
@@ -15,9 +16,10 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestKeysAreSharedOnlyWhereTheyAreFewerThanCallers(t *testing.T) {
-	require.Equal(t, [][]string{{"p:0"}, {"p:1"}, {"p:2"}}, assignKeys("p", 3, 3))
-	require.Equal(t, [][]string{{"p:0", "p:2", "p:4"}, {"p:1", "p:3"}}, assignKeys("p", 5, 2))
-	require.Equal(t, [][]string{{"p:0"}, {"p:1"}, {"p:0"}}, assignKeys("p", 2, 3))
+	name := func(n int) string { return "p:" + strconv.Itoa(n) }
+	require.Equal(t, [][]string{{"p:0"}, {"p:1"}, {"p:2"}}, assignKeys(name, 3, 3))
+	require.Equal(t, [][]string{{"p:0", "p:2", "p:4"}, {"p:1", "p:3"}}, assignKeys(name, 5, 2))
+	require.Equal(t, [][]string{{"p:0"}, {"p:1"}, {"p:0"}}, assignKeys(name, 2, 3))
 }
 
 func TestEachCallerHasAKeyOnEachShardAndBeginsOnAnother(t *testing.T) {

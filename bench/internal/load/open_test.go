@@ -16,7 +16,7 @@ func TestOpenLoopStartsWhatTheScheduleSays(t *testing.T) {
 	s, err := settings.Parse([]string{"-embed", "-rate", "100", "-d", "500ms", "-c", "20"})
 	require.NoError(t, err)
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		l := newLoad([]*redlock.Locker{w.Open()}, newVotes(nil, ""), s)
+		l := newLoad(t.Context(), []*redlock.Locker{w.Open()}, newVotes(nil, ""), s)
 		l.Run(t.Context())
 		r := l.Result(s, "embedded", make([]result.Node, len(w.Nodes)), false)
 		require.Equal(t, "open", r.Inputs.Loop)

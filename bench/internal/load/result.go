@@ -52,7 +52,7 @@ func (l *Load) Result(s settings.Settings, kind string, nodes []result.Node, par
 	if s.Rate > 0 {
 		r.Schedule = &total.Starts
 	}
-	r.Contention = l.contention(total)
+	r.Contention = l.contention(total, nodes)
 	longest := time.Duration(l.stalls.longest.Load())
 	r.Machine = &result.Machine{LoadAverage: l.loadBefore, StallMs: units.Millis(longest)}
 	if kind == "embedded" || s.Contend { // there is no network to wait for; or an acquire waits for other callers

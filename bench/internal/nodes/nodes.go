@@ -27,6 +27,7 @@ type Wanted struct {
 	Given   config.Settings
 	Spawn   int
 	RTTs    []time.Duration // of spawned nodes, through proxies
+	Marked  []int           // the positions of spawned nodes that get ?gate=last
 	Proxied map[int]bool    // spawned nodes that need a proxy for another reason
 	Embed   int             // how many of them; 0: as many as usual
 	Real    bool            // spawned rather than embedded nodes, if there is a redis-server

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/config"
 	"github.com/redlock-go/redlock/internal/test/redistest"
+	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
 // Spawned is a redis-server of ours, behind a proxy where its round trip or a fault needs one.
@@ -62,7 +64,11 @@ func spawnNodes(w Wanted) (*Set, error) {
 			}
 			n.Delay(0)
 		}
-		set.URLs = append(set.URLs, n.url())
+		url := n.url()
+		if slices.Contains(w.Marked, i) {
+			url += "?" + address.Mark
+		}
+		set.URLs = append(set.URLs, url)
 	}
 	return set, nil
 }

@@ -16,22 +16,59 @@ import (
 
 const maxFileMiB = 64
 
-// Read reads a document of -json. An error names the file and says what to do.
-func Read(path string) (*Result, error) {
+// Read reads a file to which one or more runs of -json were appended. An error names the file and the run, and says what to do.
+func Read(path string) ([]*Result, error) {
 	text, err := textfile.Read(path, maxFileMiB)
 	if err != nil {
 		return nil, fmt.Errorf("%w; name a result of bench -json", err)
 	}
-	r, err := Parse(text)
+	runs, err := Parse(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	return r, nil
+	return runs, nil
 }
 
-// Parse reads the text of a document of -json, also after an editor, a shell or a JSON tool has rewritten it.
-func Parse(text []byte) (*Result, error) {
-	text, err := canonical(textfile.Decode(text))
+// Parse reads one or more documents of -json, also after an editor, a shell or a JSON tool has rewritten them.
+func Parse(text []byte) ([]*Result, error) {
+	text = textfile.Decode(text)
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	var runs []*Result
+	for {
+		var document json.RawMessage
+		rest := bytes.TrimLeft(text[decoder.InputOffset():], " \t\n")
+		if len(rest) == 0 && len(runs) > 0 {
+			return runs, nil
+		}
+		var r *Result
+		err := decoder.Decode(&document)
+		if err != nil {
+			err = invalidJSON(text, rest)
+		} else {
+			r, err = parseRun(document)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("run %d, from line %d: %w", len(runs)+1, lineAt(text, len(text)-len(rest)), err)
+		}
+		runs = append(runs, r)
+	}
+}
+
+// invalidJSON says where in text the first document of its rest goes wrong.
+func invalidJSON(text, rest []byte) error {
+	err := json.Unmarshal(rest, new(json.RawMessage)) // unlike a Decoder, it also tells an offset if the text ends early
+	offset := len(text)
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		offset += max(int(syntax.Offset)-1, 0) - len(rest)
+	}
+	return fmt.Errorf("it is not valid JSON (line %d: %w); save only the standard output of bench -json, "+
+		"and append to a file only with the shell that has begun it", lineAt(text, offset), err)
+}
+
+func lineAt(text []byte, offset int) int { return 1 + bytes.Count(text[:offset], []byte("\n")) }
+
+func parseRun(document []byte) (*Result, error) {
+	text, err := canonical(document)
 	if err != nil {
 		return nil, err
 	}
@@ -83,13 +120,7 @@ var nullFigure = regexp.MustCompile(`"(\w+_[mu]s|count|per_second)"\s*:\s*null`)
 // canonical decodes and encodes a document, which turns 2.0 and 2e0 into the 2 that an integer field needs.
 func canonical(text []byte) ([]byte, error) {
 	var document map[string]any
-	err := json.Unmarshal(text, &document)
-	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		line := 1 + bytes.Count(text[:max(syntax.Offset-1, 0)], []byte("\n"))
-		return nil, fmt.Errorf("it is not valid JSON (line %d: %w); "+
-			"save only the standard output of one bench -json, in UTF-8", line, err)
-	}
-	if err != nil {
+	if err := json.Unmarshal(text, &document); err != nil {
 		return nil, wrongValue(err)
 	}
 	if bytes.Contains(text, []byte(`"@{`)) {

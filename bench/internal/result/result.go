@@ -337,4 +337,8 @@ type Contention struct {
 	LongestWaitUs float64   `json:"longest_wait_us"` // of an acquire, whatever became of it
 	LeastGrants   int64     `json:"least_grants"`    // of the caller that got the fewest
 	MostGrants    int64     `json:"most_grants"`
+
+	// Gate is the node that kept the first key's waiting list when the run began: the slowest without ?gate=last. It is ""
+	// in results of older versions, where chance chose it.
+	Gate string `json:"gate"`
 }

@@ -14,13 +14,19 @@ type Spread struct {
 
 // SpreadOf skips NaN, which stands for a run without the figure. It does not change values.
 func SpreadOf(values []float64) Spread {
-	known := slices.DeleteFunc(slices.Clone(values), math.IsNaN)
+	known := sortedFigures(values)
 	n := len(known)
 	if n == 0 {
 		return Spread{}
 	}
-	slices.Sort(known)
 	return Spread{Median: (known[(n-1)/2] + known[n/2]) / 2, Low: known[0], High: known[n-1], Runs: n}
+}
+
+// sortedFigures returns a sorted copy of values, without NaN.
+func sortedFigures(values []float64) []float64 {
+	known := slices.DeleteFunc(slices.Clone(values), math.IsNaN)
+	slices.Sort(known)
+	return known
 }
 
 // Text shows the median, followed by the range if there were several runs.

@@ -71,7 +71,7 @@ func (s *Settings) takeRTTs(text string, ownNodes string) (err error) {
 	if ownNodes != "" {
 		return errors.New("-rtt is for spawned nodes: leave out " + ownNodes)
 	}
-	if s.RTTs, err = parseRTTs(text); err != nil {
+	if s.RTTs, s.marked, err = parseRTTs(text); err != nil {
 		return fmt.Errorf("-rtt: %w", err)
 	}
 	if s.spawn == 0 {

@@ -46,6 +46,8 @@ func TestWrongFlagsOfTheLoadAreRefused(t *testing.T) {
 		"leave out -nodes":              {"-nodes", "redis://a", "-rtt", "1ms"},
 		"has 2 round trips for the 3":   {"-spawn", "3", "-rtt", "1ms,2ms"},
 		`number 2, "5"`:                 {"-rtt", "1ms,5"},
+		`number 2, "5ms?gate=first"`:    {"-rtt", "1ms,5ms?gate=first,1ms"},
+		"mark fewer":                    {"-rtt", "1ms,5ms?gate=last"},
 		`number 1, "-1ms"`:              {"-rtt", "-1ms"},
 	} {
 		_, err := Parse(args)

@@ -28,6 +28,7 @@ type Settings struct {
 	Wait   time.Duration   // of an acquire of the open loop or a contending one; 0: one attempt
 	Faults []faults.Fault  // of spawned nodes
 	RTTs   []time.Duration // of spawned nodes, through proxies
+	marked []int           // the positions of those that have ?gate=last
 
 	Contend bool // callers wait for keys that they share
 	Lockers int  // that contending callers are dealt out to; 0: one
@@ -109,7 +110,7 @@ func (s Settings) Delays() bool {
 
 // Nodes returns the nodes to open for a run.
 func (s Settings) Nodes() nodes.Wanted {
-	w := nodes.Wanted{Given: s.Config, Spawn: s.spawn, RTTs: s.RTTs, Proxied: map[int]bool{}, Embed: s.Embed}
+	w := nodes.Wanted{Given: s.Config, Spawn: s.spawn, RTTs: s.RTTs, Marked: s.marked, Proxied: map[int]bool{}, Embed: s.Embed}
 	w.Real = len(s.Config.Nodes) == 0 && s.spawn == 0 && !s.embed
 	for _, f := range s.Faults {
 		if f.NeedsProxy() {

@@ -2,8 +2,10 @@ package show
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
@@ -14,35 +16,102 @@ import (
 
 func compared(t *testing.T, before, after *result.Result) string {
 	t.Helper()
+	return comparedRuns(t, []*result.Result{before}, []*result.Result{after})
+}
+
+func comparedRuns(t *testing.T, before, after []*result.Result) string {
+	t.Helper()
 	var b bytes.Buffer
-	require.NoError(t, WriteComparison(&b, "before.json", "after.json", before, after))
+	require.NoError(t, WriteComparison(&b, Side{"before.json", before}, Side{"after.json", after}))
+	for line := range strings.Lines(b.String()) {
+		require.LessOrEqual(t, utf8.RuneCountInString(line), lineWidth+1, line)
+	}
 	return b.String()
 }
 
-func TestComparisonShowsBothFiguresAndTheirRatio(t *testing.T) {
-	after := resulttest.Sample()
-	after.Results[result.Acquire].P99, after.Results[result.Acquire].PerSecond = 2468, 8230
-	after.Results[result.Release].Latencies = result.Latencies{}
-	after.Failures = []result.Failed{{Operation: "renew", Class: "lost", Latencies: result.Latencies{Count: 5}}}
-	text := compared(t, resulttest.Sample(), after)
-	require.Contains(t, text, "same inputs and environment\n")
-	require.Regexp(t, `(?m)^acquire +per second +4,115 +→ +8,230 +2\.00 ×$`, text)
-	require.Regexp(t, `(?m)^ +p50 +450 µs +→ +450 µs +1\.00 ×$`, text)
-	require.Regexp(t, `(?m)^ +p99 +1\.23 ms +→ +2\.47 ms +2\.00 ×$`, text)
-	require.Regexp(t, `(?m)^ +max +1\.20 s +→ +1\.20 s +1\.00 ×$`, text)
-	require.Regexp(t, `(?m)^renew +per second +- +→ +- +-$`, text, "nothing counted")
-	require.Regexp(t, `(?m)^release +per second +4,115 +→ +- +-$`, text)
-	require.Regexp(t, `(?m)^floor +p50 +300 µs +→ +300 µs +1\.00 ×$`, text)
-	require.Regexp(t, `(?m)^acquire +held +3 \(0\.02 %\) +→ +0 \(0 %\) +0\.00 ×$`, text)
-	require.Regexp(t, `(?m)^renew +lost +- +→ +5 \(100 %\) +-$`, text)
-	ends := map[int]bool{}
-	for line := range strings.Lines(text) {
-		require.LessOrEqual(t, utf8.RuneCountInString(line), lineWidth+1, line)
-		if before, _, found := strings.Cut(line, " → "); found && strings.Contains(line, "×") && !strings.Contains(line, "%") {
-			ends[utf8.RuneCountInString(before)] = true
-		}
+// everyOtherMinute returns a run for each p50 of acquire, the first at the given minute.
+func everyOtherMinute(first int, p50s ...float64) (runs []*result.Result) {
+	for i, p50 := range p50s {
+		r := resulttest.Sample()
+		r.Started = r.Started.Add(time.Duration(first+2*i) * time.Minute)
+		r.Results[result.Acquire].P50 = p50
+		runs = append(runs, r)
 	}
-	require.Len(t, ends, 1, "the arrows stand below each other")
+	return runs
+}
+
+func TestComparisonShowsMediansAndTheRatiosThatRunsSupport(t *testing.T) {
+	before, after := everyOtherMinute(0, 450, 400, 500, 440, 460), everyOtherMinute(1, 900, 800, 1000, 880, 920)
+	for _, r := range after {
+		r.Results[result.Cycle].PerSecond = 41.15
+		r.Results[result.Release].Latencies = result.Latencies{}
+		r.Failures = []result.Failed{{Operation: "acquire", Class: "no quorum", Latencies: result.Latencies{Count: 5}}}
+	}
+	text := comparedRuns(t, before, after)
+	require.Contains(t, text, "same inputs and environment\n")
+	require.Regexp(t, `(?m)^acquire p50 +450 µs +400 µs–500 µs +900 µs +800 µs–1\.00 ms +2\.00 ×$`, text)
+	require.Regexp(t, `(?m)^acquire rate/s +4,115 .* unclear$`, text)
+	require.Regexp(t, `(?m)^full cycle rate/s .* 0\.01 ×$`, text)
+	require.Regexp(t, `(?m)^release p50 +450 µs +450 µs–450 µs +- +-$`, text)
+	require.NotContains(t, text, "renew p50", "nothing counted")
+	require.Regexp(t, `(?m)^floor p50 +300 µs .* unclear$`, text)
+	require.Regexp(t, `(?m)^acquire +held +15 \(0\.02 %\) +0 \(0 %\) +0\.00 ×$`, text)
+	require.Regexp(t, `(?m)^acquire +no quorum +0 \(0 %\) +25 \(0\.04 %\) +more$`, text)
+	require.NotContains(t, text, TurnsRecipe)
+}
+
+func TestRunsThatChanceCanExplainGetNoRatio(t *testing.T) {
+	before := everyOtherMinute(0, 450, 400, 500, 440, 460)
+	three := everyOtherMinute(1, 900, 800, 1000)
+	for _, c := range []struct {
+		after []*result.Result
+		why   string // "" if more of the same turns are the cure
+	}{
+		{everyOtherMinute(1, 900), "they have 5 and 1"},
+		{everyOtherMinute(1, 900, 800, 1000, 880), "they have 5 and 4"},
+		{slices.Concat(three, three), "they have 5 and 3"},
+		{everyOtherMinute(60, 900, 800, 1000, 880, 920), "did not take turns"},
+		{everyOtherMinute(1, 900, 800, 1000, 880, 490), ""},
+	} {
+		text := comparedRuns(t, before, c.after)
+		require.NotContains(t, text, "×")
+		require.Regexp(t, `(?m)^acquire p50 +450 µs .* unclear$`, text)
+		require.Contains(t, words(text), c.why)
+		require.Equal(t, c.why != "", strings.Contains(text, TurnsRecipe))
+	}
+}
+
+func TestAFileThatMixesSetUpsIsRefused(t *testing.T) {
+	for what, change := range map[string]func(*result.Result){
+		"callers":     func(r *result.Result) { r.Inputs.Callers++ },
+		"go":          func(r *result.Result) { r.Environment.Go = "go1.27" },
+		"addresses":   func(r *result.Result) { r.Nodes[0].Node = "z:1" },
+		"-rtt":        func(r *result.Result) { r.Nodes[0].RTTMs = 2 },
+		"gate=last":   func(r *result.Result) { r.Nodes[0].LastGate = new(true) },
+		"servers":     func(r *result.Result) { r.Nodes[0].Version = "Valkey 9.1.0" },
+		"faults":      func(r *result.Result) { r.Faults = []result.FaultSpan{{Fault: "cut:1@1s"}} },
+		"interrupted": func(r *result.Result) { r.Partial = true },
+	} {
+		good, mixed := Side{"good.json", everyOtherMinute(0, 1, 2, 3)}, Side{"mixed.json", everyOtherMinute(1, 1, 2, 3)}
+		for _, r := range mixed.Runs {
+			r.Nodes[2].Version = r.Nodes[1].Version
+		}
+		change(mixed.Runs[2])
+		var b bytes.Buffer
+		for _, err := range []error{WriteComparison(&b, good, mixed), WriteComparison(&b, mixed, good)} {
+			require.ErrorContains(t, err, "mixed.json: run 3 ")
+			require.ErrorContains(t, err, what)
+		}
+		require.Empty(t, b.String())
+	}
+}
+
+func TestARunInWhichANodeFailedIsNamedAndCounts(t *testing.T) {
+	after := everyOtherMinute(1, 1, 2, 3)
+	after[1].Nodes[0].Ping, after[1].Nodes[0].Version = result.Latencies{}, "unknown"
+	text := words(comparedRuns(t, everyOtherMinute(0, 1), after))
+	require.Contains(t, text, "run 2 of after.json, nodes that answered: 4 → 3")
+	require.Contains(t, text, "3 runs")
 }
 
 func TestComparisonSaysWhatElseDiffers(t *testing.T) {
@@ -57,11 +126,11 @@ func TestComparisonSaysWhatElseDiffers(t *testing.T) {
 		"DIFFERENT SET-UP", "callers: 16 → 64", "ttl: 10 s → 500 ms", "go: go1.26 → go1.27", "number of nodes: 5 → 3",
 		"quorum: 3 → 2", "nodes that answered: 4 → 2", "addresses: a:1, b:1, c:1, d:1, e:1 → a:1, b:1, c:1",
 		"servers: Redis 7.0.15, unknown → Redis 7.0.15, Valkey 8.1.0, unknown", "interrupted: no → yes, after 3.00 s",
-		"faults: none → stop:2@3s+2s, kill:1@9s (could not be done)",
+		"faults: none → stop:2@3s+2s, kill:1@9s", "faults that could not be done: none → kill:1@9s",
 	} {
 		require.Contains(t, text, part)
 	}
-	require.NotContains(t, text, "floor p50")
+	require.Contains(t, text, "floor p50 300 µs - -")
 	require.NotContains(t, text, "format")
 }
 
@@ -70,16 +139,20 @@ func TestComparisonWarnsOfABusyMachine(t *testing.T) {
 	after.Machine = &result.Machine{LoadAverage: 30, StallMs: 90}
 	text := compared(t, resulttest.Sample(), after)
 	require.Equal(t, 1, strings.Count(text, "THE MACHINE WAS BUSY: its load average was 30.0"))
+	require.Contains(t, comparedRuns(t, everyOtherMinute(1, 1), append(everyOtherMinute(2, 1, 2), after)), "BUSY in 1 of them")
 }
 
 func TestNewPortsOfSpawnedNodesAreNoDifference(t *testing.T) {
 	before, after := resulttest.Sample(), resulttest.Sample()
 	before.Inputs.Nodes, after.Inputs.Nodes = "spawned", "spawned"
 	after.Nodes[0].Node = "127.0.0.1:40000"
+	before.Nodes[0].LastGate, after.Nodes[0].LastGate = new(true), new(true)
 	before.Failures, after.Failures = nil, nil
 	text := compared(t, before, after)
 	require.Contains(t, text, "same inputs and environment")
 	require.Contains(t, text, "no failures in either")
+	after.Nodes[0].LastGate = new(false)
+	require.Contains(t, compared(t, before, after), "gate=last: node 0 → none")
 }
 
 func TestEachInputOutsideTheFlagsOfTheLoadIsCompared(t *testing.T) {

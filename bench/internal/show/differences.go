@@ -2,8 +2,10 @@ package show
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -14,49 +16,119 @@ import (
 // difference is one input or circumstance with two values.
 type difference struct{ Name, Before, After string }
 
+func (d difference) String() string { return fmt.Sprintf("%s: %s → %s", d.Name, d.Before, d.After) }
+
+// differing returns the facts whose values differ. Both lists have the same names.
+func differing(before, after []fact) []difference {
+	var found []difference
+	for i, was := range before {
+		if is := after[i]; was.Value != is.Value {
+			found = append(found, difference{was.Name, was.Value, is.Value})
+		}
+	}
+	return found
+}
+
 // differences finds other causes for different figures than the code.
 func differences(before, after *result.Result) []difference {
-	var found []difference
-	add := func(name, a, b string) {
-		if a != b {
-			found = append(found, difference{name, a, b})
-		}
+	found := append(setUpDifferences(before, after), outcomeDifferences(before, after)...)
+	if gateChoice(before) == randomGate && gateChoice(after) == randomGate {
+		found = append(found, difference{"gate", randomGate, "another random node"})
 	}
-	for _, part := range [][2][]fact{
-		{facts(before.Inputs), facts(after.Inputs)},
-		{facts(before.Environment), facts(after.Environment)},
-	} {
-		for i, was := range part[0] {
-			add(was.Name, was.Value, part[1][i].Value)
-		}
-	}
-	add("number of nodes", units.Count(int64(len(before.Nodes))), units.Count(int64(len(after.Nodes))))
-	add("nodes that answered", units.Count(int64(before.Answering())), units.Count(int64(after.Answering())))
-	add("quorum", units.Count(int64(before.Quorum)), units.Count(int64(after.Quorum)))
-	if before.Inputs.Nodes == "given" && after.Inputs.Nodes == "given" { // others have new ports each time
-		add("addresses", addresses(before), addresses(after))
-	}
-	add("round trips of -rtt", roundTrips(before), roundTrips(after))
-	if before.Config != nil && after.Config != nil {
-		is := configFacts(after)
-		for i, was := range configFacts(before) {
-			add(was.Name, was.Value, is[i].Value)
-		}
-	}
-	if knowsMarks(before) && knowsMarks(after) {
-		add(marksName, marks(before), marks(after))
-	}
-	add("servers", versions(before), versions(after))
-	add("faults", faultTexts(before), faultTexts(after))
-	add("interrupted", partialText(before), partialText(after))
-	add("format", units.Count(int64(before.Format)), units.Count(int64(after.Format)))
 	return found
+}
+
+// refuseMixture returns an error if the runs of a side are not all of one set-up, or if one of several was interrupted.
+func refuseMixture(side Side) error {
+	for i, r := range side.Runs {
+		if r.Partial && len(side.Runs) > 1 {
+			return fmt.Errorf("%s: run %d was interrupted; remove it, or measure again into new files", side.Name, i+1)
+		}
+		if found := setUpDifferences(side.Runs[0], r); len(found) > 0 {
+			return fmt.Errorf("%s: run %d has another set-up than run 1 (%s); give each set-up a new file", side.Name, i+1, found[0])
+		}
+	}
+	return nil
+}
+
+// changesWithin finds what went otherwise in later runs of a side than in its first.
+func changesWithin(side Side) []difference {
+	var found []difference
+	for i, r := range side.Runs {
+		for _, d := range outcomeDifferences(side.Runs[0], r) {
+			d.Name = fmt.Sprintf("run %d of %s, %s", i+1, side.Name, d.Name)
+			found = append(found, d)
+		}
+	}
+	return found
+}
+
+// setUpDifferences compares what stays the same if a command is repeated. It leaves out what one of the results has not recorded.
+func setUpDifferences(before, after *result.Result) []difference {
+	setUp := func(r *result.Result) []fact {
+		all := slices.Concat(facts(r.Inputs), facts(r.Environment), []fact{
+			{"number of nodes", units.Count(int64(len(r.Nodes)))},
+			{"quorum", units.Count(int64(r.Quorum))},
+			{"round trips of -rtt", roundTrips(r)},
+			{"faults", faultTexts(r.Faults)},
+			{"format", units.Count(int64(r.Format))},
+		})
+		if before.Inputs.Nodes == "given" && after.Inputs.Nodes == "given" { // others have new ports each time
+			all = append(all, fact{"addresses", addresses(r)})
+		}
+		if before.Config != nil && after.Config != nil {
+			all = append(all, configFacts(r)...)
+		}
+		if knowsMarks(before) && knowsMarks(after) {
+			all = append(all, fact{marksName, marks(r)})
+		}
+		if gateChoice(before) != "" && gateChoice(after) != "" {
+			all = append(all, fact{"gate", gateChoice(r)})
+		}
+		if knowsVersions(before) && knowsVersions(after) {
+			all = append(all, fact{"servers", versions(r)})
+		}
+		return all
+	}
+	return differing(setUp(before), setUp(after))
+}
+
+// outcomeDifferences compares what can go otherwise if a command is repeated.
+func outcomeDifferences(before, after *result.Result) []difference {
+	outcome := func(r *result.Result) []fact {
+		undone := slices.DeleteFunc(slices.Clone(r.Faults), func(f result.FaultSpan) bool { return f.Error == "" })
+		all := []fact{
+			{"nodes that answered", units.Count(int64(r.Answering()))},
+			{"faults that could not be done", faultTexts(undone)},
+			{"interrupted", partialText(r)},
+		}
+		if before.Config != nil && after.Config != nil {
+			all = append(all, voteFacts(r)...)
+		}
+		if !knowsVersions(before) || !knowsVersions(after) {
+			all = append(all, fact{"servers", versions(r)})
+		}
+		return all
+	}
+	return differing(outcome(before), outcome(after))
+}
+
+const randomGate = "a random node"
+
+// gateChoice says how the gate of contending callers was chosen, or returns "" if there was no choice.
+func gateChoice(r *result.Result) string {
+	switch {
+	case r.Contention == nil || len(r.Nodes) == 1:
+		return ""
+	case r.Contention.Gate == "":
+		return randomGate
+	}
+	return "the slowest unmarked node"
 }
 
 // configFacts are the inputs that only results with a Config have.
 func configFacts(r *result.Result) []fact {
 	var secure, proxied int64
-	var loaded []string
 	for _, n := range r.Nodes {
 		if n.TLS {
 			secure++
@@ -64,27 +136,35 @@ func configFacts(r *result.Result) []fact {
 		if n.Proxied {
 			proxied++
 		}
-		for _, p := range n.Primaries {
-			if p.Keys > 0 {
-				loaded = append(loaded, p.Node)
-			}
-		}
 	}
-	slices.Sort(loaded)
 	return append(facts(*r.Config),
 		fact{"nodes with TLS", units.Count(secure)},
 		fact{"nodes behind a proxy", units.Count(proxied)},
 		fact{"Sentinel sets", units.Count(int64(countKind(r, result.SentinelSet)))},
-		fact{"Clusters", units.Count(int64(countKind(r, result.Cluster)))},
-		fact{"servers without a vote", units.Count(withoutVote(r))},
-		fact{"primaries with keys", cmp.Or(strings.Join(loaded, ", "), "none")})
+		fact{"Clusters", units.Count(int64(countKind(r, result.Cluster)))})
+}
+
+// voteFacts are the outcomes that only results with a Config have.
+func voteFacts(r *result.Result) []fact {
+	var loaded []string
+	for _, n := range r.Servers() {
+		if n.Keys > 0 {
+			loaded = append(loaded, n.Node)
+		}
+	}
+	slices.Sort(loaded)
+	return []fact{
+		{"servers without a vote", units.Count(withoutVote(r))},
+		{"primaries with keys", cmp.Or(strings.Join(loaded, ", "), "none")},
+	}
 }
 
 // uncompared says which inputs an older result leaves open, or returns "".
 func uncompared(before, after *result.Result) string {
 	var names []string
 	if before.Config == nil || after.Config == nil {
-		for _, f := range configFacts(&result.Result{Config: new(result.Config)}) {
+		empty := &result.Result{Config: new(result.Config)}
+		for _, f := range append(configFacts(empty), voteFacts(empty)...) {
 			names = append(names, f.Name)
 		}
 	}
@@ -99,16 +179,20 @@ func uncompared(before, after *result.Result) string {
 
 const marksName = "nodes with gate=last"
 
-// knowsMarks reports whether a result tells which nodes were marked. Those that bench provides never are.
+// knowsMarks reports whether a result tells which nodes were marked. An older version marked none that it started.
 func knowsMarks(r *result.Result) bool {
 	return r.Inputs.Nodes != "given" || slices.ContainsFunc(r.Nodes, func(n result.Node) bool { return n.LastGate != nil })
 }
 
+// marks names started nodes by their position, because they have new ports each time.
 func marks(r *result.Result) string {
 	var marked []string
-	for _, n := range r.Nodes {
-		if n.IsMarked() {
+	for i, n := range r.Nodes {
+		switch {
+		case n.IsMarked() && r.Inputs.Nodes == "given":
 			marked = append(marked, n.Node)
+		case n.IsMarked():
+			marked = append(marked, "node "+strconv.Itoa(i))
 		}
 	}
 	slices.Sort(marked)
@@ -146,6 +230,10 @@ func addresses(r *result.Result) string {
 	return strings.Join(all, ", ")
 }
 
+func knowsVersions(r *result.Result) bool {
+	return !slices.ContainsFunc(r.Servers(), func(n result.Node) bool { return n.Version == "unknown" })
+}
+
 func versions(r *result.Result) string {
 	var all []string
 	for _, n := range r.Servers() {
@@ -156,19 +244,12 @@ func versions(r *result.Result) string {
 }
 
 // faultTexts leaves the nodes' addresses out: those of spawned nodes are new each time.
-func faultTexts(r *result.Result) string {
+func faultTexts(faults []result.FaultSpan) string {
 	var all []string
-	for _, f := range r.Faults {
-		text := f.Fault
-		if f.Error != "" {
-			text += " (could not be done)"
-		}
-		all = append(all, text)
+	for _, f := range faults {
+		all = append(all, f.Fault)
 	}
-	if len(all) == 0 {
-		return "none"
-	}
-	return strings.Join(all, ", ")
+	return cmp.Or(strings.Join(all, ", "), "none")
 }
 
 func partialText(r *result.Result) string {

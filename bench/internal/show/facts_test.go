@@ -12,7 +12,7 @@ func TestHoldAndFencingAreSeenInTableComparisonAndPage(t *testing.T) {
 	before, after := resulttest.Sample(), resulttest.Sample()
 	after.Inputs.HoldMs, after.Inputs.Fencing = 5, true
 	require.Equal(t, []difference{{"hold", "0 ms", "5 ms"}, {"fencing", "no", "yes"}}, differences(before, after))
-	require.Contains(t, setUp(after), "ttl 10 s, held for 5 ms, with fences;")
+	require.Contains(t, words(compared(t, before, after)), "ttl 10 s, held for 5 ms, with fences;")
 	text := words(reported(t, after))
 	require.Contains(t, text, "hold 5 ms")
 	require.Contains(t, text, "fencing yes")

@@ -146,8 +146,8 @@ func slowNodes(r *result.Result) []slowness {
 		s.Text += fmt.Sprintf(": every quorum waits for %d of them", -spare)
 	}
 	if spare >= 0 && slices.ContainsFunc(slow, func(n result.Node) bool { return !n.IsMarked() }) {
-		s.Text += ". But a slow node sets the pace of the keys whose waiting lists it keeps, so runs of -contend differ " +
-			"by their random key. If it is far away, add ?gate=last to its address in all clients"
+		s.Text += ". But a slow node sets the pace of the keys whose waiting lists it keeps, as -contend shows. " +
+			"If it is far away, add ?gate=last to its address in all clients"
 	}
 	return []slowness{s}
 }

@@ -135,7 +135,7 @@ func operationsGrid(r *result.Result) grid {
 func failuresGrid(r *result.Result) grid {
 	g := grid{Head: []string{"failed", "count", "share", "p50", "p90", "p99", "p99.9", "max"}}
 	for _, f := range r.Failures {
-		_, share := failureShare(r, f.Operation, f.Class)
+		share := failureKind{f.Operation, f.Class}.share(r)
 		g.row(append([]string{f.Operation + ", " + f.Class, units.Count(f.Count), units.Percent(share)},
 			latencyColumns(f.Latencies)...)...)
 	}

@@ -159,6 +159,10 @@ func writeContention(b *strings.Builder, r *result.Result) {
 }
 
 func sharesText(c *result.Contention) string {
-	return fmt.Sprintf("The longest wait was %s. Each caller got the lock %s to %s times.",
+	text := fmt.Sprintf("The longest wait was %s. Each caller got the lock %s to %s times.",
 		units.Latency(c.LongestWaitUs), units.Count(c.LeastGrants), units.Count(c.MostGrants))
+	if c.Gate != "" {
+		text += " The first key's gate, which keeps its waiting list, was " + c.Gate + ", the slowest node without ?gate=last."
+	}
+	return text
 }
