@@ -54,8 +54,13 @@ func isUsable(n result.Node, timeout time.Duration) bool {
 	return (!down || n.ShardAnswers) && hasVote(n) && asDuration(n.Usual.P50) < timeout
 }
 
-// longestPing is in microseconds. It includes the time of pings that timed out, or that the end of the run cut short.
-func longestPing(n result.Node) float64 { return max(n.Ping.Max, n.LongestUs, n.SilentUs) }
+// pingsOf returns the round trips as all tables and charts show them. Their maximum includes the time of pings that timed
+// out, or that the end of the run cut short.
+func pingsOf(n result.Node) result.Latencies {
+	pings := n.Ping
+	pings.Max = max(pings.Max, n.LongestUs, n.SilentUs)
+	return pings
+}
 
 // nodeTimeout is that of the run's lockers.
 func nodeTimeout(r *result.Result) time.Duration { return asDuration(r.Inputs.NodeTimeoutMs * 1e3) }

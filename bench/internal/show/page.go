@@ -2,6 +2,7 @@ package show
 
 import (
 	_ "embed"
+	"fmt"
 	"html/template"
 	"io"
 	"time"
@@ -106,7 +107,7 @@ func pageOf(r *result.Result) page {
 	if len(r.Timeline) > 0 {
 		end = r.Timeline[len(r.Timeline)-1].ToMs
 		p.Timeline = both(func(s size) chart { return timelineChart(r, s) })
-		p.TimelineNote = coarsenedNote(r)
+		p.TimelineNote = timelineNote(r)
 	}
 	p.Faults = shadedFaults(r, end)
 	if c := r.Contention; c != nil {
@@ -145,20 +146,23 @@ func failuresGrid(r *result.Result) grid {
 func nodesGrid(r *result.Result) grid {
 	g := grid{Head: []string{"node", "server", "pings", "failed", "p50", "p90", "p99", "p99.9", "max"}}
 	for _, n := range r.Servers() {
-		n.Ping.Max = longestPing(n)
 		g.row(append([]string{n.Node, n.Version, units.Count(n.Ping.Count), units.Count(n.Failures)},
-			latencyColumns(n.Ping)...)...)
+			latencyColumns(pingsOf(n))...)...)
 	}
 	return g
 }
 
-// coarsenedNote explains the points of the chart if they stand for several pieces of the time line.
-func coarsenedNote(r *result.Result) string {
-	if len(r.Timeline) <= narrow.moments() {
-		return ""
+// timelineNote explains where the chart draws an acquire, and what it joins or leaves out.
+func timelineNote(r *result.Result) string {
+	note := "An acquire is drawn where it began or was due, so a slow one may appear before the stall that held it up."
+	if len(r.Timeline) > narrow.moments() {
+		note += " Where the screen has no room for every piece of the time line, a point stands for several: " +
+			"it shows the largest p99 and max of them, and the median of their p50s."
 	}
-	return "Where the screen has no room for every piece of the time line, a point stands for several: " +
-		"it shows the largest p99 and max of them, and the median of their p50s."
+	if all := len(r.Servers()); all > mostStrips {
+		note += fmt.Sprintf(" Pings are drawn for %d of %d servers: those with the most failures, then the slowest.", mostStrips, all)
+	}
+	return note
 }
 
 // started is the day of a run.

@@ -13,6 +13,7 @@ import (
 type rangeRow struct {
 	Name    string
 	Missing string // instead of latencies that were not counted
+	Failed  int64  // how many the percentiles leave out
 	result.Latencies
 }
 
@@ -97,8 +98,13 @@ func (c *chart) rangesLegend() {
 }
 
 func (c *chart) rangeRow(s size, scale axis, y float64, row rangeRow) {
-	figures := row.Missing
-	if row.Count > 0 {
+	var figures string
+	switch {
+	case row.Count == 0:
+		figures = row.Missing
+	case row.Failed > 0: // a node that was killed has the percentiles of a healthy one
+		figures = "p50 " + units.Latency(row.P50) + ", " + units.Count(row.Failed) + " failed"
+	default:
 		figures = "p50 " + units.Latency(row.P50) + ", p99 " + units.Latency(row.P99)
 	}
 	room := (s.width - 36 - letter*float64(len([]rune(figures)))) / boldLetter
@@ -124,9 +130,13 @@ func describeRanges(rows []rangeRow, references []reference) string {
 			parts = append(parts, row.Name+": "+row.Missing)
 			continue
 		}
-		parts = append(parts, fmt.Sprintf("%s: p50 %s, p90 %s, p99 %s, p99.9 %s, longest %s", row.Name,
+		part := fmt.Sprintf("%s: p50 %s, p90 %s, p99 %s, p99.9 %s, longest %s", row.Name,
 			units.Latency(row.P50), units.Latency(row.P90), units.Latency(row.P99), units.Latency(row.P999),
-			units.Latency(row.Max)))
+			units.Latency(row.Max))
+		if row.Failed > 0 {
+			part += ", " + units.Count(row.Failed) + " failed"
+		}
+		parts = append(parts, part)
 	}
 	for _, ref := range references {
 		parts = append(parts, ref.Name+": "+units.Latency(ref.At))
@@ -147,7 +157,7 @@ func operationsChart(r *result.Result, s size) chart {
 func nodesChart(r *result.Result, s size) chart {
 	var rows []rangeRow
 	for _, n := range r.Servers() {
-		rows = append(rows, rangeRow{Name: n.Node, Missing: "no answer", Latencies: n.Ping})
+		rows = append(rows, rangeRow{Name: n.Node, Missing: "no answer", Failed: n.Failures, Latencies: pingsOf(n)})
 	}
 	var references []reference
 	if r.Floor != nil {

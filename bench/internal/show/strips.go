@@ -1,13 +1,14 @@
 package show
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/units"
 )
 
-// mostStrips keeps the chart on a few screens. Of more nodes, those with the slowest pings are shown.
+// mostStrips keeps the chart on a few screens. Of more nodes, those with failed or slow pings are shown.
 const mostStrips = 9
 
 // stripsOf are the nodes with a time line, in their order.
@@ -18,7 +19,7 @@ func stripsOf(r *result.Result) []result.Node {
 	}
 	slowest := slices.Clone(nodes)
 	slices.SortStableFunc(slowest, func(a, b result.Node) int {
-		return int(b.Failures-a.Failures)*1e6 + int(b.Ping.Max-a.Ping.Max)
+		return cmp.Or(cmp.Compare(b.Failures, a.Failures), cmp.Compare(pingsOf(b).Max, pingsOf(a).Max))
 	})
 	slowest = slowest[:mostStrips]
 	return slices.DeleteFunc(nodes, func(n result.Node) bool {
@@ -38,14 +39,14 @@ func (c *chart) strips(s size, over axis, nodes []result.Node, top float64) {
 			if p.Answered > 0 && (low == 0 || p.Max < low) {
 				low = p.Max
 			}
-			high = max(high, p.Max)
 		}
+		high = max(high, pingsOf(n).Max)
 	}
 	c.text("axis", "start", 8, top-8, "slowest ping to each node; no answer is red")
 	scale := latencyAxis(low, high, stripHeight, 0, 1)
 	for i, n := range nodes {
 		y := top + stripStep*float64(i) + 16
-		longest := "longest " + units.Latency(longestPing(n))
+		longest := "longest " + units.Latency(pingsOf(n).Max)
 		if n.Ping.Count == 0 {
 			longest = "no answer"
 		}
@@ -53,12 +54,19 @@ func (c *chart) strips(s size, over axis, nodes []result.Node, top float64) {
 		c.text("row", "start", 8, y-3, shortened(n.Node, max(int(room), 8)))
 		c.text("figures", "end", s.width-12, y-3, longest)
 		c.line("grid", timelineLeft, y+stripHeight, over.until, y+stripHeight)
+		bar := func(fromMs, toMs, micros float64) {
+			c.path("strip", block(over, fromMs, toMs, y+stripHeight, y+min(scale.at(micros), stripHeight-2)))
+		}
+		// The run ended while a ping was still within its time limit, so no piece counts it as answered or failed.
+		if end := n.Timeline[len(n.Timeline)-1].ToMs; asDuration(n.SilentUs) >= result.LeastStall {
+			bar(end-n.SilentUs/1e3, end, n.SilentUs)
+		}
 		for _, p := range pingsFor(n.Timeline, s.moments()) {
 			switch {
 			case p.Failed > 0:
 				c.path("failed", block(over, p.FromMs, p.ToMs, y+stripHeight, y))
 			case p.Answered > 0:
-				c.path("strip", block(over, p.FromMs, p.ToMs, y+stripHeight, y+min(scale.at(p.Max), stripHeight-2)))
+				bar(p.FromMs, p.ToMs, p.Max)
 			}
 		}
 	}

@@ -93,7 +93,7 @@ func sweepChart(s result.Sweep, size size) chart {
 	return c
 }
 
-// throughput draws the medians, with the spread of the runs behind them and a figure above.
+// throughput draws the medians, with the spread of the runs behind them and their figures above.
 func (c *chart) throughput(s result.Sweep, over, scale axis) {
 	points := s.Points()
 	if len(points) == 0 {
@@ -110,7 +110,7 @@ func (c *chart) throughput(s result.Sweep, over, scale axis) {
 		if rate.High > rate.Low {
 			c.line("thick", x, scale.at(rate.Low), x, scale.at(rate.High))
 		}
-		c.text("figures", "middle", x, scale.at(rate.High)-9, units.Rate(rate.Median))
+		c.text("figures", "middle", x, scale.at(rate.Median)-9, units.Rate(rate.Median))
 	}
 	c.path("line p50", d.String())
 	for _, p := range points {

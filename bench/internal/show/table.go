@@ -64,7 +64,7 @@ func writeOperations(b *strings.Builder, r *result.Result) {
 	t := table{left: 1}
 	t.row("", "count", "rate/s", "p50", "p90", "p99", "p99.9", "max")
 	for _, op := range done(r) {
-		row := []string{op.Operation, units.Count(op.Count), units.Count(int64(op.PerSecond + 0.5))}
+		row := []string{op.Operation, units.Count(op.Count), units.Rate(op.PerSecond)}
 		t.row(append(row, latencyColumns(op.Latencies)...)...)
 	}
 	t.write(b)
@@ -114,7 +114,7 @@ func writeNodes(b *strings.Builder, r *result.Result) {
 	t.row("node", "", "pings", "p50", "p99", "max", "failed")
 	for _, n := range r.Servers() {
 		t.row(n.Node, n.Version, units.Count(n.Ping.Count), latencyText(n.Ping, n.Ping.P50),
-			latencyText(n.Ping, n.Ping.P99), latencyText(n.Ping, longestPing(n)), units.Count(n.Failures))
+			latencyText(n.Ping, n.Ping.P99), latencyText(n.Ping, pingsOf(n).Max), units.Count(n.Failures))
 	}
 	t.write(b)
 	for _, sentence := range clusterSentences(r) {

@@ -242,6 +242,10 @@ func (c *chart) countPanel(s size, over axis, line []result.Moment, top float64)
 }
 
 func granted(over, scale axis, line []result.Moment) string {
+	if len(line) == 1 { // a point needs some length to be seen
+		y := scale.at(float64(line[0].Acquired))
+		return fmt.Sprintf("M%.1f %.1fL%.1f %.1f", over.at(line[0].FromMs), y, over.at(line[0].ToMs), y)
+	}
 	var d strings.Builder
 	for i, m := range line {
 		fmt.Fprintf(&d, "%c%.1f %.1f", "ML"[min(i, 1)], over.at((m.FromMs+m.ToMs)/2), scale.at(float64(m.Acquired)))
