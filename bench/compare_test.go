@@ -30,7 +30,7 @@ func TestWhatIsNoResultIsRefused(t *testing.T) {
 	require.NoError(t, err)
 	with := func(old, new string) string { return strings.Replace(string(whole), old, new, 1) }
 	for text, want := range map[string]string{
-		"":                                    "not valid JSON",
+		"":                                    "it is empty",
 		string(whole[:200]):                   "not valid JSON",
 		string(whole) + "{}":                  "run 2, from line 1: it is not a result",
 		"[1]":                                 "unexpected array at the top level",
@@ -52,7 +52,7 @@ func TestWhatIsNoResultIsRefused(t *testing.T) {
 		status, stdout, stderr := runFor(t, t.Context(), "compare", saved(t, "a.json", resulttest.Sample()), path)
 		require.Equal(t, exitNothing, status, text)
 		require.Empty(t, stdout)
-		require.Contains(t, stderr, path+": run ")
+		require.Contains(t, stderr, path+": ")
 		require.Contains(t, stderr, want)
 		require.Equal(t, 1, strings.Count(stderr, "\n"), "one line")
 	}

@@ -32,12 +32,15 @@ func Read(path string) ([]*Result, error) {
 // Parse reads one or more documents of -json, also after an editor, a shell or a JSON tool has rewritten them.
 func Parse(text []byte) ([]*Result, error) {
 	text = textfile.Decode(text)
+	if len(bytes.TrimSpace(text)) == 0 {
+		return nil, errors.New("it is empty; run the command that was to fill it, and read its error")
+	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	var runs []*Result
 	for {
 		var document json.RawMessage
 		rest := bytes.TrimLeft(text[decoder.InputOffset():], " \t\n")
-		if len(rest) == 0 && len(runs) > 0 {
+		if len(rest) == 0 {
 			return runs, nil
 		}
 		var r *Result

@@ -80,3 +80,15 @@ func TestTheDefaultTimeoutIsNotAdvisedForNodesBeyondIt(t *testing.T) {
 	r.Machine = &result.Machine{StallMs: 30}
 	require.Contains(t, advised(r, "node timeout"), "WARNING b answers in 300 ms, so the default, 300 ms, is too short")
 }
+
+func TestAFaultCountsTheAcquireThatBeganJustBeforeIt(t *testing.T) {
+	r := away(1)
+	r.Timeline = []result.Moment{
+		{FromMs: 0, ToMs: 500, Acquired: 100, Max: 900},
+		{FromMs: 500, ToMs: 900, Acquired: 5, Max: 2e6},
+		{FromMs: 900, ToMs: 1000, Acquired: 2, Max: 10},
+		{FromMs: 1000, ToMs: 3000, Acquired: 1, Max: 20e3},
+	}
+	want := result.Moment{FromMs: 500, ToMs: 3000, Acquired: 8, Max: 2e6}
+	require.Equal(t, want, during(r, result.FaultSpan{FromMs: 1000.2, ToMs: 2900}))
+}

@@ -121,12 +121,15 @@ func faultText(r *result.Result, f result.FaultSpan) string {
 	return text
 }
 
-// during sums up the pieces of the time line touched by a fault. It leaves out percentiles because they do not
+// during sums up the pieces of the time line touched by a fault. They begin with the first whose slowest acquire may have lasted
+// into the fault, because a caller that began just before it waits through it. Percentiles are left out, because they do not
 // add up.
 func during(r *result.Result, f result.FaultSpan) result.Moment {
 	sum := result.Moment{FromMs: f.FromMs}
+	hasBegun := false
 	for _, m := range r.Timeline {
-		if m.FromMs <= f.ToMs && m.ToMs > f.FromMs {
+		hasBegun = hasBegun || m.ToMs+m.Max/1e3 > f.FromMs
+		if hasBegun && m.FromMs <= f.ToMs {
 			sum.FromMs, sum.ToMs = min(sum.FromMs, m.FromMs), m.ToMs
 			sum.Acquired += m.Acquired
 			sum.Failed += m.Failed
