@@ -9,6 +9,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/bench/internal/settings"
+	"github.com/redlock-go/redlock/internal/config"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/seam"
 )
@@ -46,21 +47,22 @@ func rankGates(ctx context.Context, locker *redlock.Locker, v *votes, s settings
 			_, _ = locker.Inspect(ctx, "redlock-bench:gate") // unlike an acquire, it waits for the nodes beyond a quorum
 		}
 	}
-	roundTrips := map[int]time.Duration{}
-	for i, n := range locker.Stats().Nodes {
-		switch {
-		case g.nodes.Node(i).LastGate:
-			continue
-		case !areGiven:
-			roundTrips[i] = s.RoundTrip(i)
-		case n.Up && g.nodes.Node(i).Introduced():
+	stats := locker.Stats().Nodes
+	roundTrips := make([]time.Duration, len(stats))
+	copy(roundTrips, s.RTTs)
+	for i, n := range stats {
+		works := roundTrips[i] < cmp.Or(s.Config.NodeTimeout, config.DefaultNodeTimeout)
+		if areGiven {
 			roundTrips[i] = n.RoundTrip
-		default:
-			continue
+			works = n.Up && g.nodes.Node(i).Introduced()
 		}
-		g.order = append(g.order, i)
+		if works && !g.nodes.Node(i).LastGate {
+			g.order = append(g.order, i)
+		}
 	}
-	slices.SortStableFunc(g.order, func(a, b int) int { return cmp.Compare(roundTrips[b], roundTrips[a]) })
+	slices.SortStableFunc(g.order, func(a, b int) int { // a delay of -fault may be brief, so it only breaks a tie
+		return cmp.Or(cmp.Compare(roundTrips[b], roundTrips[a]), cmp.Compare(s.AddedDelay(b), s.AddedDelay(a)))
+	})
 	g.depth = min(1, len(g.order))
 	if len(s.Faults) > 0 {
 		g.depth = min(gatesUnderFaults, len(g.order))

@@ -37,7 +37,7 @@ func TestKeysGoAroundTheWorkingNodesFromTheSlowest(t *testing.T) {
 }
 
 func TestUnderFaultsAGateAlwaysHasTheSameSuccessors(t *testing.T) {
-	s, err := settings.Parse([]string{"-contend", "-rtt", "1ms,1ms,9ms,1ms,1ms", "-fault", "kill:2@1s,delay:4=5ms@0s"})
+	s, err := settings.Parse([]string{"-contend", "-rtt", "1ms,1ms,9ms,9s,1ms", "-fault", "kill:2@1s,delay:4=50ms@0s+1ms"})
 	require.NoError(t, err)
 	synctest.Test(t, func(t *testing.T) {
 		g := rankGates(t.Context(), redlocktest.Nodes(t, 5).Locker(), newVotes(nil, ""), s)

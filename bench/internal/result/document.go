@@ -14,7 +14,7 @@ import (
 	"github.com/redlock-go/redlock/internal/config/textfile"
 )
 
-const maxFileMiB = 64
+const maxFileMiB, maxRuns = 64, 500
 
 // Read reads a file to which one or more runs of -json were appended. An error names the file and the run, and says what to do.
 func Read(path string) ([]*Result, error) {
@@ -35,25 +35,46 @@ func Parse(text []byte) ([]*Result, error) {
 	if len(bytes.TrimSpace(text)) == 0 {
 		return nil, errors.New("it is empty; run the command that was to fill it, and read its error")
 	}
+	documents, err := split(text)
+	if err != nil {
+		return nil, err
+	}
+	runs := make([]*Result, len(documents))
+	for i, d := range documents {
+		if runs[i], err = parseRun(d.text); err != nil {
+			return nil, d.name(err)
+		}
+	}
+	return runs, nil
+}
+
+// document is the text of one run in a file.
+type document struct {
+	run, line int // both count from 1
+	text      json.RawMessage
+}
+
+func (d document) name(err error) error {
+	return fmt.Errorf("run %d, from line %d: %w", d.run, d.line, err)
+}
+
+// split finds the documents in a text. It is far quicker than reading them, so a large broken file is refused soon.
+func split(text []byte) ([]document, error) {
 	decoder := json.NewDecoder(bytes.NewReader(text))
-	var runs []*Result
+	var documents []document
 	for {
-		var document json.RawMessage
 		rest := bytes.TrimLeft(text[decoder.InputOffset():], " \t\n")
 		if len(rest) == 0 {
-			return runs, nil
+			return documents, nil
 		}
-		var r *Result
-		err := decoder.Decode(&document)
-		if err != nil {
-			err = invalidJSON(text, rest)
-		} else {
-			r, err = parseRun(document)
+		d := document{run: len(documents) + 1, line: lineAt(text, len(text)-len(rest))}
+		if d.run > maxRuns {
+			return nil, d.name(fmt.Errorf("a file may have %d runs; measure again into new files", maxRuns))
 		}
-		if err != nil {
-			return nil, fmt.Errorf("run %d, from line %d: %w", len(runs)+1, lineAt(text, len(text)-len(rest)), err)
+		if decoder.Decode(&d.text) != nil {
+			return nil, d.name(invalidJSON(text, rest))
 		}
-		runs = append(runs, r)
+		documents = append(documents, d)
 	}
 }
 
@@ -70,8 +91,8 @@ func invalidJSON(text, rest []byte) error {
 
 func lineAt(text []byte, offset int) int { return 1 + bytes.Count(text[:offset], []byte("\n")) }
 
-func parseRun(document []byte) (*Result, error) {
-	text, err := canonical(document)
+func parseRun(text []byte) (*Result, error) {
+	text, err := canonical(text)
 	if err != nil {
 		return nil, err
 	}

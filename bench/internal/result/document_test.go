@@ -89,6 +89,11 @@ func TestABrokenRunIsNamed(t *testing.T) {
 	}
 }
 
+func TestTooManyRunsAreRefusedBeforeAnyIsRead(t *testing.T) {
+	_, err := result.Parse(bytes.Repeat([]byte("{}\n"), 10_000))
+	require.ErrorContains(t, err, "run 501, from line 501")
+}
+
 func FuzzParse(f *testing.F) {
 	run, err := json.Marshal(resulttest.Sample())
 	require.NoError(f, err)

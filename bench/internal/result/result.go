@@ -338,7 +338,7 @@ type Contention struct {
 	LeastGrants   int64     `json:"least_grants"`    // of the caller that got the fewest
 	MostGrants    int64     `json:"most_grants"`
 
-	// Gate is the node that kept the first key's waiting list when the run began: the slowest without ?gate=last. It is ""
+	// Gate is the node that was chosen to keep the first key's waiting list: the slowest without ?gate=last. It is ""
 	// in results of older versions, where chance chose it.
 	Gate string `json:"gate"`
 }

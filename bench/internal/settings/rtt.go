@@ -35,16 +35,12 @@ func parseRTTs(text string) (rtts []time.Duration, marked []int, err error) {
 	return rtts, marked, nil
 }
 
-// RoundTrip returns the time that -rtt and the longest delay of -fault add to the round trip of a started node.
-func (s Settings) RoundTrip(node int) time.Duration {
-	var added time.Duration
+// AddedDelay returns the longest time that -fault adds to the round trip of a started node.
+func (s Settings) AddedDelay(node int) (longest time.Duration) {
 	for _, f := range s.Faults {
 		if f.Node == node {
-			added = max(added, f.Delay)
+			longest = max(longest, f.Delay)
 		}
 	}
-	if s.RTTs != nil {
-		added += s.RTTs[node]
-	}
-	return added
+	return longest
 }

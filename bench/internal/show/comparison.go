@@ -131,7 +131,8 @@ func (c comparison) writeFigures(b *strings.Builder) {
 	add := func(name string, text func(float64) string, f figure) {
 		was, is := result.SpreadOf(f.of(c.before)), result.SpreadOf(f.of(c.after))
 		if was.Runs+is.Runs > 0 {
-			t.row(slices.Concat([]string{name}, spreadCells(was, text), spreadCells(is, text), []string{c.ratio(f)})...)
+			t.row(slices.Concat([]string{name}, spreadCells(was, len(c.before), text), spreadCells(is, len(c.after), text),
+				[]string{c.ratio(f)})...)
 		}
 	}
 	for o := range result.Operations {
@@ -164,13 +165,15 @@ func floorOrNaN(r *result.Result) result.Floor {
 	return *r.Floor
 }
 
-// spreadCells returns the median and the range.
-func spreadCells(s result.Spread, text func(float64) string) []string {
-	switch s.Runs {
-	case 0:
+// spreadCells returns the median and the range, for a side with so many runs.
+func spreadCells(s result.Spread, runs int, text func(float64) string) []string {
+	switch {
+	case s.Runs == 0:
 		return []string{"-", ""}
-	case 1:
+	case runs == 1:
 		return []string{text(s.Median), ""}
+	case 2*s.Runs <= runs: // the median does not stand for the side
+		return []string{text(s.Median), fmt.Sprintf("in %d of %d runs", s.Runs, runs)}
 	}
 	return []string{text(s.Median), text(s.Low) + "–" + text(s.High)}
 }

@@ -47,6 +47,7 @@ func TestComparisonShowsMediansAndTheRatiosThatRunsSupport(t *testing.T) {
 		r.Results[result.Release].Latencies = result.Latencies{}
 		r.Failures = []result.Failed{{Operation: "acquire", Class: "no quorum", Latencies: result.Latencies{Count: 5}}}
 	}
+	after[0].Floor, after[2].Floor, after[4].Floor = nil, nil, nil
 	text := comparedRuns(t, before, after)
 	require.Contains(t, text, "same inputs and environment\n")
 	require.Regexp(t, `(?m)^acquire p50 +450 µs +400 µs–500 µs +900 µs +800 µs–1\.00 ms +2\.00 ×$`, text)
@@ -54,7 +55,7 @@ func TestComparisonShowsMediansAndTheRatiosThatRunsSupport(t *testing.T) {
 	require.Regexp(t, `(?m)^full cycle rate/s .* 0\.01 ×$`, text)
 	require.Regexp(t, `(?m)^release p50 +450 µs +450 µs–450 µs +- +-$`, text)
 	require.NotContains(t, text, "renew p50", "nothing counted")
-	require.Regexp(t, `(?m)^floor p50 +300 µs .* unclear$`, text)
+	require.Regexp(t, `(?m)^floor p50 +300 µs .* in 2 of 5 runs +unclear$`, text)
 	require.Regexp(t, `(?m)^acquire +held +15 \(0\.02 %\) +0 \(0 %\) +0\.00 ×$`, text)
 	require.Regexp(t, `(?m)^acquire +no quorum +0 \(0 %\) +25 \(0\.04 %\) +more$`, text)
 	require.NotContains(t, text, TurnsRecipe)
@@ -90,6 +91,7 @@ func TestAFileThatMixesSetUpsIsRefused(t *testing.T) {
 		"gate=last":   func(r *result.Result) { r.Nodes[0].LastGate = new(true) },
 		"servers":     func(r *result.Result) { r.Nodes[0].Version = "Valkey 9.1.0" },
 		"faults":      func(r *result.Result) { r.Faults = []result.FaultSpan{{Fault: "cut:1@1s"}} },
+		"no node":     func(r *result.Result) { r.Nodes = make([]result.Node, len(r.Nodes)) },
 		"interrupted": func(r *result.Result) { r.Partial = true },
 	} {
 		good, mixed := Side{"good.json", everyOtherMinute(0, 1, 2, 3)}, Side{"mixed.json", everyOtherMinute(1, 1, 2, 3)}

@@ -38,11 +38,14 @@ func differences(before, after *result.Result) []difference {
 	return found
 }
 
-// refuseMixture returns an error if the runs of a side are not all of one set-up, or if one of several was interrupted.
+// refuseMixture returns an error if the runs of a side are not all of one set-up, or if one of several is broken.
 func refuseMixture(side Side) error {
 	for i, r := range side.Runs {
 		if r.Partial && len(side.Runs) > 1 {
 			return fmt.Errorf("%s: run %d was interrupted; remove it, or measure again into new files", side.Name, i+1)
+		}
+		if r.Answering() == 0 && len(side.Runs) > 1 {
+			return fmt.Errorf("%s: run %d reached no node; remove it, or measure again into new files", side.Name, i+1)
 		}
 		if found := setUpDifferences(side.Runs[0], r); len(found) > 0 {
 			return fmt.Errorf("%s: run %d has another set-up than run 1 (%s); give each set-up a new file", side.Name, i+1, found[0])

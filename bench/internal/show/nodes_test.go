@@ -89,6 +89,9 @@ func TestAFaultCountsTheAcquireThatBeganJustBeforeIt(t *testing.T) {
 		{FromMs: 900, ToMs: 1000, Acquired: 2, Max: 10},
 		{FromMs: 1000, ToMs: 3000, Acquired: 1, Max: 20e3},
 	}
-	want := result.Moment{FromMs: 500, ToMs: 3000, Acquired: 8, Max: 2e6}
-	require.Equal(t, want, during(r, result.FaultSpan{FromMs: 1000.2, ToMs: 2900}))
+	fault := result.FaultSpan{FromMs: 1000.2, ToMs: 2900}
+	r.Faults = []result.FaultSpan{{FromMs: 1000.1, ToMs: 2900}, fault}
+	require.Equal(t, result.Moment{FromMs: 1000, ToMs: 3000, Acquired: 1, Max: 2e6}, during(r, fault))
+	r.Faults[0].FromMs = 600
+	require.Equal(t, 20e3, during(r, fault).Max, "an earlier fault has held it up")
 }

@@ -121,18 +121,25 @@ func faultText(r *result.Result, f result.FaultSpan) string {
 	return text
 }
 
-// during sums up the pieces of the time line touched by a fault. They begin with the first whose slowest acquire may have lasted
-// into the fault, because a caller that began just before it waits through it. Percentiles are left out, because they do not
-// add up.
+// simultaneousMs is how far apart faults begin that were planned for one instant.
+const simultaneousMs = 20
+
+// during sums up the pieces of the time line touched by a fault. It leaves out percentiles because they do not add up. A caller
+// that began just before the fault waits through it, so an earlier grant counts for the maximum, unless another fault explains it.
 func during(r *result.Result, f result.FaultSpan) result.Moment {
 	sum := result.Moment{FromMs: f.FromMs}
-	hasBegun := false
 	for _, m := range r.Timeline {
-		hasBegun = hasBegun || m.ToMs+m.Max/1e3 > f.FromMs
-		if hasBegun && m.FromMs <= f.ToMs {
+		lastedIntoFault := m.ToMs <= f.FromMs && m.FromMs+m.Max/1e3 > f.FromMs
+		metEarlierFault := func(other result.FaultSpan) bool {
+			return other.FromMs < f.FromMs-simultaneousMs && other.ToMs > m.FromMs
+		}
+		switch {
+		case m.FromMs <= f.ToMs && m.ToMs > f.FromMs:
 			sum.FromMs, sum.ToMs = min(sum.FromMs, m.FromMs), m.ToMs
 			sum.Acquired += m.Acquired
 			sum.Failed += m.Failed
+			sum.Max = max(sum.Max, m.Max)
+		case lastedIntoFault && !slices.ContainsFunc(r.Faults, metEarlierFault):
 			sum.Max = max(sum.Max, m.Max)
 		}
 	}
@@ -165,7 +172,8 @@ func sharesText(c *result.Contention) string {
 	text := fmt.Sprintf("The longest wait was %s. Each caller got the lock %s to %s times.",
 		units.Latency(c.LongestWaitUs), units.Count(c.LeastGrants), units.Count(c.MostGrants))
 	if c.Gate != "" {
-		text += " The first key's gate, which keeps its waiting list, was " + c.Gate + ", the slowest node without ?gate=last."
+		text += " The first key's waiting list was given to " + c.Gate + ", the slowest node without ?gate=last. " +
+			"Another node takes over while that one fails or refuses locks."
 	}
 	return text
 }
