@@ -87,7 +87,7 @@ type Attempt struct {
 	failedGates []int // the nodes that were asked to choose a permit, and have failed
 
 	// candidates holds the permits that may be free, in the order in which they are offered to the gate. A round offers
-	// either the first sampleSize candidates or all candidates. The field is nil until the list is needed, for
+	// the first sampleSize or widerSample candidates, or all. The field is nil until the list is needed, for
 	// example while the first round offers a random sample.
 	candidates []int
 

@@ -20,6 +20,10 @@ import (
 // permits the key has.
 const sampleSize = 16
 
+// widerSample is how many permits a gate is offered next, if the key has many more. With nine in ten taken, the first sample fails
+// in a fifth of all calls, and sending a thousand names each time would halve the throughput.
+const widerSample = 128
+
 // beginSearch prepares the first round of the search for a free permit, which ends when one is won or none is left to try.
 func (t *Attempt) beginSearch() {
 	nodes := t.advisers.Nodes
@@ -111,7 +115,7 @@ func (t *Attempt) gateFailed(f *lease.Failure) bool {
 }
 
 // afterRefusal continues the search for a free permit after the gate has refused. If the gate was offered only some of the
-// permits, the next round may offer all of them. Otherwise a survey may check whether the gate was right.
+// permits, the next round may offer more of them. Otherwise a survey may check whether the gate was right.
 func (t *Attempt) afterRefusal(ctx context.Context, f *lease.Failure) (final *lease.Failure) {
 	if t.candidates == nil {
 		t.candidates = t.all()
@@ -119,7 +123,7 @@ func (t *Attempt) afterRefusal(ctx context.Context, f *lease.Failure) (final *le
 	if len(t.via.Permits) < len(t.candidates) {
 		// Offering the remaining permits is usually pointless if others are waiting, because a free permit would go to them.
 		if f.Gate.Place.Alone || t.via.offersAll || t.surveyed || t.via.doubtsGate(f) {
-			t.via.Permits = t.candidates
+			t.via.Permits = t.widerOffer()
 			return nil
 		}
 		return f
@@ -128,6 +132,17 @@ func (t *Attempt) afterRefusal(ctx context.Context, f *lease.Failure) (final *le
 		return f
 	}
 	return t.afterSurvey(ctx, f)
+}
+
+// widerOffer returns the candidates for the next round. It skips widerSample if the gate is so slow that no time would be left
+// for the steps that may follow: to offer all, to survey the nodes, and to ask for a permit that the survey has found.
+func (t *Attempt) widerOffer() []int {
+	nodes := t.advisers.Nodes
+	hasTime := nodes.Left(t.by) > 4*nodes.Node(t.via.Gate).RoundTrip()
+	if len(t.via.Permits) < widerSample && len(t.candidates) > 2*widerSample && hasTime {
+		return t.candidates[:widerSample]
+	}
+	return t.candidates
 }
 
 // passToVoter checks whether the gate's vote was withheld, and if so lets the next node that can vote choose the permit.
