@@ -65,16 +65,8 @@ func inAdapterWords(err error) error {
 	if text == err.Error() {
 		return err
 	}
-	return &rewordedError{text, err}
+	return &kind{text, err}
 }
-
-type rewordedError struct {
-	text string
-	err  error
-}
-
-func (e *rewordedError) Error() string { return e.text }
-func (e *rewordedError) Unwrap() error { return e.err }
 
 func (l *Locker) timeoutOf(q *request) time.Duration {
 	if q.limit > 0 {

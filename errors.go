@@ -56,7 +56,7 @@ var (
 	ErrClosed = nodeset.ErrClosed
 )
 
-// kind is an error class within a wider class.
+// kind is an error with a text of its own that matches a wider one, such as a class within a wider class.
 type kind struct {
 	text  string
 	wider error
