@@ -2,6 +2,7 @@ package lease
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
@@ -81,7 +82,7 @@ func (l *Lease) accept(x *operation, until clock.Instant) (err error) {
 	l.until = until // needs no cap for MaxHold, which is never shorter than the TTL
 	switch {
 	case until.Over(now):
-		err = &tooLateError{now.Since(l.start), l.ttl}
+		err = fmt.Errorf("answered after %v of a %v ttl", clock.Rounded(now.Since(l.start)), l.ttl)
 	// The lease enters the table before its votes are checked, so that no restart of a node is missed: an earlier restart
 	// voids the node's vote, and a later one starts a restore, which finds the lease in the table.
 	case !l.table.add(l):

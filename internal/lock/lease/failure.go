@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/round"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -102,10 +101,3 @@ func (f *Failure) RefusedAtGate() bool { return f.Gate != nil && f.Gate.Outcome 
 func (f *Failure) IsWritersTurn() bool { return f.Gate != nil && f.Gate.Holder == wire.WritersTurn }
 
 func (f *Failure) Has(reason error) bool { return slices.Contains(f.Reasons, reason) }
-
-// tooLateError is the cause of an attempt that failed because a quorum granted only after the validity was over.
-type tooLateError struct{ elapsed, ttl time.Duration }
-
-func (e *tooLateError) Error() string {
-	return fmt.Sprintf("answered after %v of a %v ttl", clock.Rounded(e.elapsed), e.ttl)
-}
