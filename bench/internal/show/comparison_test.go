@@ -108,6 +108,13 @@ func TestAFileThatMixesSetUpsIsRefused(t *testing.T) {
 	}
 }
 
+func TestSimultaneousFaultsMayBeginInAnyOrder(t *testing.T) {
+	runs := everyOtherMinute(0, 1, 2)
+	first, second := result.FaultSpan{Fault: "cut:0@1s"}, result.FaultSpan{Fault: "cut:1@1s"}
+	runs[0].Faults, runs[1].Faults = []result.FaultSpan{first, second}, []result.FaultSpan{second, first}
+	require.Contains(t, comparedRuns(t, runs, runs[1:]), "same inputs")
+}
+
 func TestARunInWhichANodeFailedIsNamedAndCounts(t *testing.T) {
 	after := everyOtherMinute(1, 1, 2, 3)
 	after[1].Nodes[0].Ping, after[1].Nodes[0].Version = result.Latencies{}, "unknown"
@@ -128,7 +135,7 @@ func TestComparisonSaysWhatElseDiffers(t *testing.T) {
 		"DIFFERENT SET-UP", "callers: 16 → 64", "ttl: 10 s → 500 ms", "go: go1.26 → go1.27", "number of nodes: 5 → 3",
 		"quorum: 3 → 2", "nodes that answered: 4 → 2", "addresses: a:1, b:1, c:1, d:1, e:1 → a:1, b:1, c:1",
 		"servers: Redis 7.0.15, unknown → Redis 7.0.15, Valkey 8.1.0, unknown", "interrupted: no → yes, after 3.00 s",
-		"faults: none → stop:2@3s+2s, kill:1@9s", "faults that could not be done: none → kill:1@9s",
+		"faults: none → kill:1@9s, stop:2@3s+2s", "faults that could not be done: none → kill:1@9s",
 	} {
 		require.Contains(t, text, part)
 	}

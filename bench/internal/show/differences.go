@@ -252,6 +252,7 @@ func faultTexts(faults []result.FaultSpan) string {
 	for _, f := range faults {
 		all = append(all, f.Fault)
 	}
+	slices.Sort(all) // faults that are planned for one instant begin in any order
 	return cmp.Or(strings.Join(all, ", "), "none")
 }
 
