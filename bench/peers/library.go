@@ -13,7 +13,9 @@ const (
 	nameRedlock         = "redlock"
 	nameRedsync         = "redsync"
 	nameRedsyncFailFast = "redsync-failfast"
+	nameRedsyncAuto     = "redsync-auto"
 	nameRedislock       = "redislock"
+	nameRedislockAuto   = "redislock-auto"
 	nameRueidislock     = "rueidislock"
 	nameFloor           = "floor"
 )
@@ -22,12 +24,15 @@ const (
 type library struct {
 	name    string
 	given   string // what it was given, printed so that a reader can judge whether that was fair
-	open    func(ctx context.Context, urls []string, poolSize int) (session, error)
+	open    opener
 	waits   string // as given, with -waiting; empty for a library that takes no part in it
 	alone   bool   // it serves one caller only
 	oneNode bool   // it uses only the first node
 	runs    bool   // its session is a runner, so it takes part only in cycles
 }
+
+// An opener connects a library to its nodes.
+type opener func(ctx context.Context, urls []string, poolSize int) (session, error)
 
 // A session is a library connected to its nodes. It is safe for concurrent use.
 type session interface {
@@ -78,8 +83,16 @@ func otherLibraries() []library {
 			waits: "the same with WithFailFast(true)",
 		},
 		{
+			name: nameRedsyncAuto, open: openRedsyncAuto(serverClients),
+			given: "as redsync-failfast, but through " + autoGiven,
+		},
+		{
 			name: nameRedislock, open: openRedislock, oneNode: true,
 			given: "bsm/redislock, Obtain with nil options (one attempt), the first node ALONE; " + clientGiven,
+		},
+		{
+			name: nameRedislockAuto, open: openRedislockAuto, oneNode: true,
+			given: "as redislock, but through " + autoGiven,
 		},
 		{
 			name: nameRueidislock, open: openRueidislock, oneNode: true,

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"runtime"
@@ -10,7 +11,6 @@ import (
 	"time"
 
 	"github.com/go-redsync/redsync/v4"
-	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
 
@@ -27,8 +27,8 @@ const (
 	ownClientTrip   = 20 * time.Millisecond
 )
 
-// BenchmarkOwnClient compares locks through a program's own go-redis client with redsync's through the same kind of
-// client, on one server, a Sentinel set and a Cluster. It prints ratios to redsync in the same round.
+// BenchmarkOwnClient compares our ways to one server, a Sentinel set and a Cluster with redsync, on a plain client and on that
+// client's AutoPipeliner. The adapter and New go through the same kind of client. It prints ratios within each round.
 func BenchmarkOwnClient(b *testing.B) {
 	logging.Disable()
 	for _, kind := range []struct {
@@ -38,73 +38,47 @@ func BenchmarkOwnClient(b *testing.B) {
 		b.Run(kind.name, func(b *testing.B) {
 			nodes := kind.start(b)
 			var t table
-			t.add("÷ redsync, "+kind.name, "drop-in", "New")
-			near, far := nodes.at(b, 0), nodes.at(b, ownClientTrip)
+			t.add(kind.name, "adapter", "New", "URL")
+			near, far := nodes.sessions(b, 0), nodes.sessions(b, ownClientTrip)
 			for b.Loop() {
-				alone := compare(b, near, 1, nil)
-				t.add(alone.row("one caller: cycles/s", cyclesOf)...)
-				t.add(alone.row("one caller: client CPU", clientCPUOf)...)
-				t.add(compare(b, far, 1, pauseOfDistance).row("one caller at 20 ms: time to lock", timeToLockOf)...)
-				t.add(compare(b, far, 8, pauseOfDistance).row("8 callers at 20 ms: time to lock", timeToLockOf)...)
-				t.add(compare(b, near, 64, nil).row("64 callers: cycles/s", cyclesOf)...)
+				for _, callers := range []int{1, 8, 64, 256} {
+					c := takeTurns(b, near, callers, nil)
+					t.add(c.row(count(callers, "caller")+": cycles ÷ "+nameRedsync, plainRival, cyclesOf)...)
+					t.add(c.row(count(callers, "caller")+": cycles ÷ "+nameRedsyncAuto, autoRival, cyclesOf)...)
+				}
+				for _, callers := range []int{1, 8} {
+					c := takeTurns(b, far, callers, pauseOfDistance)
+					name := fmt.Sprintf("%s at %v: time to lock ÷ %s", count(callers, "caller"), ownClientTrip, nameRedsync)
+					t.add(append(c.row(name, plainRival, timeToLockOf), "-")...)
+				}
 			}
 			t.render(output{Writer: os.Stdout})
 		})
 	}
 }
 
-// BenchmarkSentinelURL compares a Locker on a Sentinel URL with redsync on a failover client.
-func BenchmarkSentinelURL(b *testing.B) {
-	logging.Disable()
-	set := redistest.SentinelSetForTest(b)
-	client := redis.NewFailoverClient(set.Options())
-	defer func() { _ = client.Close() }()
-	locker, err := redlock.Open([]string{set.URL()})
-	if err != nil {
-		b.Fatal(err)
-	}
-	ours := redlockSession{locker: locker, nodes: 1}
-	defer func() { _ = ours.close() }()
-	if err := ours.ready(b.Context()); err != nil {
-		b.Fatal(err)
-	}
-	sessions := []session{redsyncOver(client), ours}
-	var t table
-	t.add("÷ redsync", "Sentinel URL")
-	for b.Loop() {
-		t.add(takeTurns(b, sessions, 1, nil).row("one caller: cycles/s", cyclesOf)...)
-		t.add(takeTurns(b, sessions, 64, nil).row("64 callers: cycles/s", cyclesOf)...)
-	}
-	t.render(output{Writer: os.Stdout})
-}
-
-func redsyncOver(client redis.UniversalClient) session {
-	return &redsyncSession{rs: redsync.New(goredis.NewPool(client)), options: []redsync.Option{redsync.WithExpiry(ttl)}}
-}
-
 func cyclesOf(m samples) float64     { return float64(m.cycles) }
-func clientCPUOf(m samples) float64  { return m.cpu.per(len(m.release)).client }
 func timeToLockOf(m samples) float64 { return quantile(m.acquire, 0.5) }
 
 type dialer = func(ctx context.Context, network, addr string) (net.Conn, error)
 
 // topology is some servers that make one node.
 type topology struct {
+	url       string
 	servers   []*redistest.Server
 	newClient func(dialer) redis.UniversalClient
 }
 
 func startServer(b *testing.B) topology {
 	servers := redistest.ForTest(b, 1)
-	return topology{servers, func(dial dialer) redis.UniversalClient {
-		client := redis.NewClient(&redis.Options{Addr: servers[0].Addr(), Dialer: dial})
-		return struct{ redis.UniversalClient }{client} // New would otherwise make a connection of its own
+	return topology{servers[0].URL(), servers, func(dial dialer) redis.UniversalClient {
+		return redis.NewClient(&redis.Options{Addr: servers[0].Addr(), Dialer: dial})
 	}}
 }
 
 func startSentinelSet(b *testing.B) topology {
 	set := redistest.SentinelSetForTest(b)
-	return topology{set.Servers(), func(dial dialer) redis.UniversalClient {
+	return topology{set.URL(), set.Servers(), func(dial dialer) redis.UniversalClient {
 		options := set.Options()
 		options.Dialer = dial
 		return redis.NewFailoverClient(options)
@@ -113,7 +87,7 @@ func startSentinelSet(b *testing.B) topology {
 
 func startCluster(b *testing.B) topology {
 	cluster := redistest.ClusterForTest(b)
-	return topology{cluster.Servers(), func(dial dialer) redis.UniversalClient {
+	return topology{cluster.URL(), cluster.Servers(), func(dial dialer) redis.UniversalClient {
 		options := cluster.Options()
 		options.Dialer = dial
 		return redis.NewClusterClient(options)
@@ -141,66 +115,73 @@ func (t topology) at(b *testing.B, trip time.Duration) func() redis.UniversalCli
 	}
 }
 
-// comparison has the samples of each round for each library, of which redsync is the first.
-type comparison [][]samples
+// The positions of the rivals among the sessions. Ours follow.
+const plainRival, autoRival, rivals = 0, 1, 2
 
-// compare lets redsync, the drop-in and New take turns. Each keeps its client, so that only the first turn has to fill the pool.
-func compare(b *testing.B, newClient func() redis.UniversalClient, callers int, pause func() time.Duration) comparison {
-	clients := [3]redis.UniversalClient{newClient(), newClient(), newClient()}
-	locker, err := redlock.New(clients[2:])
+// sessions opens the rivals, the adapter, New and, without a round trip, the URL. Each keeps its client, so that only the
+// first turn has to fill the pool.
+func (t topology) sessions(b *testing.B, trip time.Duration) []session {
+	connect := t.at(b, trip)
+	auto, err := redsyncAutoSession([]redis.UniversalClient{connect()})
 	if err != nil {
 		b.Fatal(err)
 	}
+	forAdapter, forNew := connect(), connect()
+	b.Cleanup(func() { _, _ = forAdapter.Close(), forNew.Close() })
 	sessions := []session{
-		redsyncOver(clients[0]),
-		dropInSession{dropin.New(dropinpool.NewPool(clients[1]))},
-		redlockSession{locker: locker, nodes: 1},
+		redsyncSessionOver([]redis.UniversalClient{connect()}, redsync.WithExpiry(ttl)),
+		auto,
+		dropInSession{dropin.New(dropinpool.NewPool(forAdapter))},
 	}
-	defer func() {
-		for i, s := range sessions {
-			_, _ = s.close(), clients[i].Close()
+	b.Cleanup(func() { _ = forAll(sessions, session.close) })
+	add := func(locker *redlock.Locker, err error) {
+		if err != nil {
+			b.Fatal(err)
 		}
-	}()
-	if err := sessions[2].(redlockSession).ready(b.Context()); err != nil {
-		b.Fatal(err)
+		s := redlockSession{locker: locker, nodes: 1}
+		sessions = append(sessions, s)
+		if err := s.ready(b.Context()); err != nil {
+			b.Fatal(err)
+		}
 	}
-	return takeTurns(b, sessions, callers, pause)
+	if len(t.servers) == 1 {
+		add(redlock.New([]redis.UniversalClient{struct{ redis.UniversalClient }{forNew}})) // New would bypass a plain client
+	} else {
+		add(redlock.New([]redis.UniversalClient{forNew}))
+	}
+	if trip == 0 {
+		add(redlock.Open([]string{t.url}))
+	}
+	return sessions
 }
 
-// takeTurns leaves out a first round, which warms the sessions up.
+// comparison has the samples of each round, by session.
+type comparison [][]samples
+
+// takeTurns shuffles the turns of each round. It leaves out a first round, which warms the sessions up.
 func takeTurns(b *testing.B, sessions []session, callers int, pause func() time.Duration) comparison {
 	rounds := make(comparison, 1+ownClientRounds)
 	for round := range rounds {
-		for _, s := range sessions {
-			m := measureTurn(b, s, callers, pause)
+		rounds[round] = make([]samples, len(sessions))
+		for _, i := range rand.Perm(len(sessions)) {
+			runtime.GC()
+			w := startWorkload(b.Context(), sessions[i], callers, ownClientTurn, pause)
+			w.wait()
+			m := w.collect(b.Context())
 			if round > 0 && m.failure != nil {
 				b.Fatal(m.failure)
 			}
-			rounds[round] = append(rounds[round], m)
+			rounds[round][i] = m
 		}
 	}
 	return rounds[1:]
 }
 
-func measureTurn(b *testing.B, s session, callers int, pause func() time.Duration) samples {
-	runtime.GC()
-	before, err := processCPU()
-	if err != nil {
-		b.Fatal(err)
-	}
-	w := startWorkload(b.Context(), s, callers, ownClientTurn, pause)
-	w.wait()
-	m := w.collect(b.Context())
-	after, _ := processCPU()
-	m.cpu.client = (after - before).Seconds()
-	return m
-}
-
-// row returns the spread of a figure's ratio to that of redsync.
-func (c comparison) row(name string, figure func(samples) float64) []string {
+// row returns for each of our sessions the spread of a figure's ratio to that of a rival.
+func (c comparison) row(name string, rival int, figure func(samples) float64) []string {
 	row := []string{name}
-	for library := 1; library < len(c[0]); library++ {
-		ratios := mapped(c, func(round []samples) float64 { return ratio(figure(round[library]), figure(round[0])) })
+	for ours := rivals; ours < len(c[0]); ours++ {
+		ratios := mapped(c, func(round []samples) float64 { return ratio(figure(round[ours]), figure(round[rival])) })
 		row = append(row, result.SpreadOf(ratios).Text(func(r float64) string { return fmt.Sprintf("%.2f", r) }))
 	}
 	return row

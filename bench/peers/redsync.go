@@ -27,24 +27,38 @@ func openRedsyncFailFast(_ context.Context, urls []string, poolSize int) (sessio
 }
 
 func newRedsyncSession(urls []string, poolSize int, options ...redsync.Option) (session, error) {
-	clients, err := newClients(urls, poolSize)
+	clients, err := serverClients(urls, poolSize)
 	if err != nil {
 		return nil, err
 	}
-	return redsyncSessionOver(mapped(clients, func(c *redis.Client) redis.UniversalClient { return c }), options...), nil
+	return redsyncSessionOver(clients, options...), nil
 }
 
-// openRedsyncCluster takes one URL of a Cluster, in the form that redlock reads.
 func openRedsyncCluster(_ context.Context, urls []string, poolSize int) (session, error) {
+	clients, err := clusterClient(urls, poolSize)
+	if err != nil {
+		return nil, err
+	}
+	return redsyncSessionOver(clients, redsync.WithExpiry(ttl)), nil
+}
+
+// serverClients returns a client for each URL of a server.
+func serverClients(urls []string, poolSize int) ([]redis.UniversalClient, error) {
+	clients, err := newClients(urls, poolSize)
+	return mapped(clients, func(c *redis.Client) redis.UniversalClient { return c }), err
+}
+
+// clusterClient takes one URL of a Cluster, in the form that redlock reads, and returns one client.
+func clusterClient(urls []string, poolSize int) ([]redis.UniversalClient, error) {
 	opts, err := redis.ParseClusterURL(strings.Replace(urls[0], "+cluster", "", 1))
 	if err != nil {
 		return nil, err
 	}
 	opts.PoolSize = poolSize
-	return redsyncSessionOver([]redis.UniversalClient{redis.NewClusterClient(opts)}, redsync.WithExpiry(ttl)), nil
+	return []redis.UniversalClient{redis.NewClusterClient(opts)}, nil
 }
 
-func redsyncSessionOver(clients []redis.UniversalClient, options ...redsync.Option) session {
+func redsyncSessionOver(clients []redis.UniversalClient, options ...redsync.Option) *redsyncSession {
 	return &redsyncSession{rs: redsync.New(mapped(clients, goredis.NewPool)...), options: options, clients: clients}
 }
 

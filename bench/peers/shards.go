@@ -34,8 +34,8 @@ func explainShards(c config) []string {
 	return []string{
 		fmt.Sprintf("cycles/s: for %v, every caller acquires and releases a new key per cycle, ttl %v", c.each, ttl),
 		"servers' CPU: of all shards together, per cycle",
-		fmt.Sprintf("healthy p99: of a whole cycle on the other shards, while one shard stops for %v every %v (%s in a turn); "+
-			"a cycle begins every %v on the next shard, whether or not earlier ones have ended",
+		fmt.Sprintf("longest healthy wait: the longest whole cycle on the other shards, while one shard stops for %v every %v (%s in a turn); "+
+			"cycles begin on all shards at once, on average one every %v, whether or not earlier ones have ended",
 			shardStall, shardStallEvery, count(c.shardStalls(), "stall"), openLoopEvery),
 		fmt.Sprintf("quiet holder: what a client receives from each shard while it only holds one lock for %v", c.quietHold()),
 		"failed: cycles that returned an error, except on the stalled shard",
@@ -49,6 +49,7 @@ func clusterLibraries() []library {
 			name: nameRedsync, open: openRedsyncCluster,
 			given: "default options but the expiry, TryLockContext (one attempt); a ClusterClient with default options but PoolSize",
 		},
+		{name: nameRedsyncAuto, open: openRedsyncAuto(clusterClient), given: "as redsync, but with WithFailFast(true) and through " + autoGiven},
 	}
 }
 
@@ -87,7 +88,7 @@ func (b *bench) compareOn(ctx context.Context, cluster *redistest.Cluster) (err 
 		columns = append(columns, shown("cycles/s, "+count(n, "caller"), units.Rate), shown("servers' CPU, "+count(n, "caller"), formatSeconds))
 	}
 	traffic := shown("quiet holder", func(bytes float64) string { return fmt.Sprintf("%.1f kB/s", bytes/1e3) })
-	r := newReport("library", append(columns, shown("healthy p99", formatSeconds), traffic, summed(columnFailed))...)
+	r := newReport("library", append(columns, shown("longest healthy wait", formatSeconds), traffic, summed(columnFailed))...)
 	if err := b.turns(ctx, b.libraries(), func(lib library) error { return c.addTurn(ctx, lib, r) }); err != nil {
 		return err
 	}
@@ -110,19 +111,20 @@ func (c *clusterBench) addTurn(ctx context.Context, lib library, r *report) erro
 		failure = errors.Join(failure, m.failure)
 	}
 	var healthy failures
-	p99, err := c.healthyP99(ctx, lib, &healthy)
+	longest, err := c.longestHealthy(ctx, lib, &healthy)
 	if err != nil {
 		return err
 	}
 	failed += int(healthy.failed.Load())
 	traffic, err := c.quietTraffic(ctx, lib)
-	r.add(lib.name, errors.Join(failure, healthy.failure()), append(values, p99, traffic, float64(failed))...)
+	r.add(lib.name, errors.Join(failure, healthy.failure()), append(values, longest, traffic, float64(failed))...)
 	return err
 }
 
-// healthyP99 returns the p99 of the cycles on the shards that do not stall, in seconds. The cycles begin by the clock,
-// because callers in a loop would soon all wait for the stalled shard, and so would measure nothing during a stall.
-func (c *clusterBench) healthyP99(ctx context.Context, lib library, healthy *failures) (p99 float64, err error) {
+// longestHealthy returns the longest cycle on the shards that do not stall, in seconds. Cycles begin on all shards at once, so
+// that some share a pipeline with the stalled shard, and a percentile would hide those few. They begin by the clock, because
+// callers in a loop would soon all wait for the stalled shard, and so would measure nothing during a stall.
+func (c *clusterBench) longestHealthy(ctx context.Context, lib library, healthy *failures) (seconds float64, err error) {
 	s, err := c.open(ctx, lib, openLoopCallers)
 	if err != nil {
 		return 0, err
@@ -136,8 +138,9 @@ func (c *clusterBench) healthyP99(ctx context.Context, lib library, healthy *fai
 	begin := time.Now()
 	group.Go(func() { stallErr = c.stallFirstShard(ctx) })
 	for i := range took {
-		sleep(ctx, time.Until(begin.Add(time.Duration(i)*openLoopEvery)))
-		shard, start := i%len(c.tags), time.Now()
+		shard := i % len(c.tags)
+		sleep(ctx, time.Until(begin.Add(time.Duration(i-shard)*openLoopEvery)))
+		start := time.Now()
 		group.Go(func() {
 			lock, err := s.acquire(ctx, c.tags[shard]+newKey())
 			if err == nil {
@@ -153,7 +156,7 @@ func (c *clusterBench) healthyP99(ctx context.Context, lib library, healthy *fai
 		})
 	}
 	group.Wait()
-	return quantile(slices.DeleteFunc(took, func(d time.Duration) bool { return d == 0 }), 0.99), stallErr
+	return slices.Max(took).Seconds(), stallErr
 }
 
 // stallFirstShard stops the shard in the middle of each period.

@@ -7,14 +7,14 @@ import (
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
-func TestBothLibrariesAreMeasuredOnACluster(t *testing.T) {
+func TestAllLibrariesAreMeasuredOnACluster(t *testing.T) {
 	if !redistest.CanPause() {
 		t.Skip("servers cannot be paused on this system")
 	}
 	out := outputOf(t, "-shards 2 -callers 4 -d 100ms -rounds 1")
-	mustContain(t, out, "\n2 shards; 1 round", "cycles/s, 4 callers", "healthy p99", "a ClusterClient")
+	mustContain(t, out, "\n2 shards; 1 round", "cycles/s, 4 callers", "longest healthy wait", "a ClusterClient")
 	mustStandApart(t, out)
-	for _, name := range []string{nameRedlock, nameRedsync} {
+	for _, name := range []string{nameRedlock, nameRedsync, nameRedsyncAuto} {
 		if got := cellsOf(out, name); len(got) != 5 || slices.Contains(got, "none") {
 			t.Fatalf("%s lacks a figure: %q", name, got)
 		}
