@@ -48,8 +48,8 @@
 //     later. So commit your transaction, and delete the Mutex from any map, before you call Unlock. A wrapper that
 //     does so afterwards can lose an update, or delete the next holder's Mutex, whose key then stays locked.
 //   - Cost: each Lock and Extend sends an INFO too, and the first call after ten idle seconds loads 10 kB of
-//     scripts. With several pools, a Lock that takes over 10 ms takes a second round trip. The [benchmark] has
-//     the figures.
+//     scripts. With several pools, a Lock that takes over 10 ms takes a second round trip. [From] is cheaper,
+//     even with a Locker from [redlock.New] over the same clients. The [benchmark] has the figures.
 //   - Rights: Extend and waiting need the right to PTTL. The manual lists [all commands].
 //   - Traces: while a lock is held, each client gets two INFOs a second, which redisotel exports as traces of
 //     their own. From makes none, if its Locker has URLs or plain clients.
