@@ -122,8 +122,9 @@ func (t *Attempt) afterRefusal(ctx context.Context, f *lease.Failure) (final *le
 	}
 	if len(t.via.Permits) < len(t.candidates) {
 		// Offering the remaining permits is usually pointless if others are waiting, because a free permit would go to them.
-		if f.Gate.Place.Alone || t.via.offersAll || t.surveyed || t.via.doubtsGate(f) {
-			t.via.Permits = t.widerOffer()
+		hasWidened := len(t.via.Permits) == widerSample // the first round has listed the caller, so it no longer looks alone
+		if f.Gate.Place.Alone || hasWidened || t.via.offersAll || t.surveyed || t.via.doubtsGate(f) {
+			t.via.Permits = t.widerOffer(f)
 			return nil
 		}
 		return f
@@ -134,11 +135,10 @@ func (t *Attempt) afterRefusal(ctx context.Context, f *lease.Failure) (final *le
 	return t.afterSurvey(ctx, f)
 }
 
-// widerOffer returns the candidates for the next round. It skips widerSample if the gate is so slow that no time would be left
+// widerOffer returns the candidates for the round after f. It skips widerSample if f was so slow that no time would be left
 // for the steps that may follow: to offer all, to survey the nodes, and to ask for a permit that the survey has found.
-func (t *Attempt) widerOffer() []int {
-	nodes := t.advisers.Nodes
-	hasTime := nodes.Left(t.by) > 4*nodes.Node(t.via.Gate).RoundTrip()
+func (t *Attempt) widerOffer(f *lease.Failure) []int {
+	hasTime := t.advisers.Nodes.Left(t.by) > 4*f.RoundTime
 	if len(t.via.Permits) < widerSample && len(t.candidates) > 2*widerSample && hasTime {
 		return t.candidates[:widerSample]
 	}

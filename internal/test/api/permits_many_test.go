@@ -55,9 +55,12 @@ func TestTheLastOfManyPermitsAndARefusalTakeFourRoundTrips(t *testing.T) {
 }
 
 // Only a survey finds this permit, and an attempt has time for three such round trips before it asks for the permit.
-func TestDistantNodesLeaveTimeToFindAPermitBehindADeadToken(t *testing.T) {
+func TestNodesThatHaveBecomeSlowLeaveTimeToFindAPermitBehindADeadToken(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		l := openAt(w, 250*time.Millisecond)[0]
+		l := w.Open()
+		require.NoError(t, w.Hold(l, "exports", time.Minute, redlock.Permits(manyPermits)).Release(t.Context()))
+		time.Sleep(time.Second)
+		w.Each(func(f *world.Node) { f.Delay(250 * time.Millisecond) })
 		takeElsewhere(w, manyPermits-1)
 		w.GateOf(l, "exports").Store(wire.PermitName("exports", manyPermits-1), newToken("dead"), time.Hour)
 		require.NoError(t, errorOf(l.TryAcquire(t.Context(), "exports", time.Minute, redlock.Permits(manyPermits))))
