@@ -84,14 +84,12 @@ func TestTheDefaultTimeoutIsNotAdvisedForNodesBeyondIt(t *testing.T) {
 func TestAFaultCountsTheAcquireThatBeganJustBeforeIt(t *testing.T) {
 	r := away(1)
 	r.Timeline = []result.Moment{
-		{FromMs: 0, ToMs: 500, Acquired: 100, Max: 900},
-		{FromMs: 500, ToMs: 900, Acquired: 5, Max: 2e6},
-		{FromMs: 900, ToMs: 1000, Acquired: 2, Max: 10},
+		{FromMs: 0, ToMs: 900, Acquired: 100, Max: 3e6}, // an earlier fault has held it up
+		{FromMs: 900, ToMs: 1000, Acquired: 2, Failed: 1, Max: 2e6},
 		{FromMs: 1000, ToMs: 3000, Acquired: 1, Max: 20e3},
 	}
 	fault := result.FaultSpan{FromMs: 1000.2, ToMs: 2900}
-	r.Faults = []result.FaultSpan{{FromMs: 1000.1, ToMs: 2900}, fault}
 	require.Equal(t, result.Moment{FromMs: 1000, ToMs: 3000, Acquired: 1, Max: 2e6}, during(r, fault))
-	r.Faults[0].FromMs = 600
-	require.Equal(t, 20e3, during(r, fault).Max, "an earlier fault has held it up")
+	r.Timeline[1].Max = 50e3
+	require.Equal(t, 20e3, during(r, fault).Max, "it may have ended before the fault")
 }

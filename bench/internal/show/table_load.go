@@ -121,25 +121,23 @@ func faultText(r *result.Result, f result.FaultSpan) string {
 	return text
 }
 
-// simultaneousMs is how far apart faults begin that were planned for one instant.
-const simultaneousMs = 20
+// justBeforeMs is how long before a fault an acquire may have begun that the fault has then held up. An older acquire was
+// already waiting for another reason, such as an earlier fault.
+const justBeforeMs = 100
 
 // during sums up the pieces of the time line touched by a fault. It leaves out percentiles because they do not add up. A caller
-// that began just before the fault waits through it, so an earlier grant counts for the maximum, unless another fault explains it.
+// that began just before the fault waits through it, so its grant counts for the maximum.
 func during(r *result.Result, f result.FaultSpan) result.Moment {
 	sum := result.Moment{FromMs: f.FromMs}
 	for _, m := range r.Timeline {
-		lastedIntoFault := m.ToMs <= f.FromMs && m.FromMs+m.Max/1e3 > f.FromMs
-		metEarlierFault := func(other result.FaultSpan) bool {
-			return other.FromMs < f.FromMs-simultaneousMs && other.ToMs > m.FromMs
-		}
+		isJustBefore := m.ToMs <= f.FromMs && m.ToMs > f.FromMs-justBeforeMs
 		switch {
 		case m.FromMs <= f.ToMs && m.ToMs > f.FromMs:
 			sum.FromMs, sum.ToMs = min(sum.FromMs, m.FromMs), m.ToMs
 			sum.Acquired += m.Acquired
 			sum.Failed += m.Failed
 			sum.Max = max(sum.Max, m.Max)
-		case lastedIntoFault && !slices.ContainsFunc(r.Faults, metEarlierFault):
+		case isJustBefore && m.FromMs+m.Max/1e3 > f.FromMs:
 			sum.Max = max(sum.Max, m.Max)
 		}
 	}
