@@ -10,10 +10,24 @@ import (
 )
 
 // go-redis's experimental AutoPipeliner takes the place of a client, and joins the commands of concurrent callers into pipelines.
-// That makes redsync and redislock our fastest rivals in a crowd. It has half duplex by default. Full duplex is no faster on one
-// server on loopback, and slower on five and in a Cluster. An AutoPipeliner ends when its client is closed.
+// That makes redsync and redislock our fastest rivals in a crowd. It has half duplex by default. On loopback, full duplex is no
+// faster on one server, and slower on five and in a Cluster, but it is the faster kind at a distance. An AutoPipeliner ends when
+// its client is closed.
 
 const autoGiven = "the client's AutoPipeline() with default options (half duplex)"
+
+// fullDuplexClients returns a client for each URL of a server, whose AutoPipeliner has full duplex.
+func fullDuplexClients(urls []string, poolSize int) ([]redis.UniversalClient, error) {
+	clients, err := serverClients(urls, poolSize)
+	options := redis.DefaultBlockingAutoPipelineOptions()
+	options.FullDuplex = true
+	for _, client := range clients {
+		if _, err := client.AutoPipelineWithOptions(options); err != nil { // the client keeps it for AutoPipeline
+			return nil, errors.Join(err, forAll(clients, redis.UniversalClient.Close))
+		}
+	}
+	return clients, err
+}
 
 // openRedsyncAuto returns an opener of redsync on the AutoPipeliners of the clients that connect makes.
 func openRedsyncAuto(connect func(urls []string, poolSize int) ([]redis.UniversalClient, error)) opener {

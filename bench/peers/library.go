@@ -86,6 +86,7 @@ func otherLibraries() []library {
 			name: nameRedsyncAuto, open: openRedsyncAuto(serverClients),
 			given: "as redsync-failfast, but through " + autoGiven,
 		},
+		{name: nameRedsyncAuto + "-duplex", open: openRedsyncAuto(fullDuplexClients), given: "the same in full duplex"},
 		{
 			name: nameRedislock, open: openRedislock, oneNode: true,
 			given: "bsm/redislock, Obtain with nil options (one attempt), the first node ALONE; " + clientGiven,
