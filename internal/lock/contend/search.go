@@ -122,8 +122,7 @@ func (t *Attempt) afterRefusal(ctx context.Context, f *lease.Failure) (final *le
 	}
 	if len(t.via.Permits) < len(t.candidates) {
 		// Offering the remaining permits is usually pointless if others are waiting, because a free permit would go to them.
-		hasWidened := len(t.via.Permits) == widerSample // the first round has listed the caller, so it no longer looks alone
-		if f.Gate.Place.Alone || hasWidened || t.via.offersAll || t.surveyed || t.via.doubtsGate(f) {
+		if f.Gate.Place.Alone || t.via.offersAll || t.surveyed || t.via.doubtsGate(f) {
 			t.via.Permits = t.widerOffer(f)
 			return nil
 		}
@@ -136,9 +135,10 @@ func (t *Attempt) afterRefusal(ctx context.Context, f *lease.Failure) (final *le
 }
 
 // widerOffer returns the candidates for the round after f. It skips widerSample if f was so slow that no time would be left
-// for the steps that may follow: to offer all, to survey the nodes, and to ask for a permit that the survey has found.
+// for the steps that may follow: to offer all, to survey the nodes, and to ask for a permit that the survey has found. A listed
+// waiter skips it too, because it may need a pause and a second survey, and because its first round has changed the list.
 func (t *Attempt) widerOffer(f *lease.Failure) []int {
-	hasTime := t.advisers.Nodes.Left(t.by) > 4*f.RoundTime
+	hasTime := t.via.List == nil && t.advisers.Nodes.Left(t.by) > 4*f.RoundTime
 	if len(t.via.Permits) < widerSample && len(t.candidates) > 2*widerSample && hasTime {
 		return t.candidates[:widerSample]
 	}
