@@ -46,3 +46,22 @@ func TestUnderFaultsAGateAlwaysHasTheSameSuccessors(t *testing.T) {
 		}
 	})
 }
+
+func TestKeysAreFoundWithFewGatesOrNone(t *testing.T) {
+	for gates, args := range [][]string{{"-rtt", "9s"}, {"-rtt", "1ms", "-fault", "cut:0@1s"}} {
+		s, err := settings.Parse(append(args, "-contend"))
+		require.NoError(t, err)
+		synctest.Test(t, func(t *testing.T) {
+			g := rankGates(t.Context(), redlocktest.Nodes(t, 1).Locker(), newVotes(nil, ""), s)
+			require.Equal(t, gates, g.depth)
+			require.NotEqual(t, g.key("stem", 0), g.key("stem", 1))
+		})
+	}
+}
+
+func TestInAClusterKeysGoAroundTheShards(t *testing.T) {
+	g := gates{tags: []string{"{a}", "{b}"}}
+	for n, tag := range []string{"{a}", "{b}", "{a}"} {
+		require.Contains(t, g.key("stem", n), tag)
+	}
+}

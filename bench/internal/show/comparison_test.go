@@ -202,3 +202,29 @@ func TestWhatAnOlderResultLacksIsNotCalledADifference(t *testing.T) {
 	require.Empty(t, differences(before, after))
 	require.Contains(t, words(compared(t, before, after)), "did not record them: nodes with gate=last")
 }
+
+func TestContendingRunsHaveHandOversInPlaceOfRenewals(t *testing.T) {
+	plain, contending := resulttest.Sample(), resulttest.Sample()
+	contending.Inputs.Contend = true
+	contending.Contention = &result.Contention{HandOver: result.Latencies{Count: 1, P50: 77}, Gate: "a:1"}
+	for _, c := range []struct {
+		before, after *result.Result
+		rows          []string
+	}{
+		{plain, contending, []string{"renew rate/s 4,115 - -", "hand-over p50 - 77.0 µs -"}},
+		{contending, plain, []string{"renew rate/s - 4,115 -", "hand-over p50 77.0 µs - -"}},
+	} {
+		text := words(compared(t, c.before, c.after))
+		for _, row := range append(c.rows, "before before.json", "after after.json", "acquire p99 1.23 ms", "acquire max 1.20 s") {
+			require.Contains(t, text, row)
+		}
+		require.NotContains(t, text, "gate:")
+	}
+}
+
+func TestEitherSideMayBeTheOlderOrTheShorter(t *testing.T) {
+	older := resulttest.Sample()
+	older.Config = nil
+	require.Contains(t, words(comparedRuns(t, everyOtherMinute(1, 1, 2, 3, 4, 5), []*result.Result{older})), "they have 5 and 1")
+	require.Contains(t, words(comparedRuns(t, []*result.Result{older}, everyOtherMinute(1, 1, 2, 3, 4, 5))), "they have 1 and 5")
+}

@@ -90,6 +90,7 @@ func TestAFaultCountsTheAcquireThatBeganJustBeforeIt(t *testing.T) {
 	}
 	fault := result.FaultSpan{FromMs: 1000.2, ToMs: 2900}
 	require.Equal(t, result.Moment{FromMs: 1000, ToMs: 3000, Acquired: 1, Max: 2e6}, during(r, fault))
+	require.Contains(t, faultText(&result.Result{Timeline: r.Timeline[:2]}, fault), "2.00 s", "all callers were stuck")
 	r.Timeline[1].Max = 50e3
 	require.Equal(t, 20e3, during(r, fault).Max, "it may have ended before the fault")
 }

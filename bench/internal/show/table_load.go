@@ -106,23 +106,23 @@ func faultText(r *result.Result, f result.FaultSpan) string {
 	}
 	text := fmt.Sprintf("%s %s (%s): ", f.Node, what, name)
 	m := during(r, f)
+	slowest := ""
+	if m.Max > 0 {
+		slowest = "; the slowest grant took " + units.Latency(m.Max)
+	}
 	if m.Acquired+m.Failed == 0 {
-		return text + "no acquire began meanwhile"
+		return text + "no acquire began meanwhile" + slowest
 	}
 	failed := "none"
 	if m.Failed > 0 {
 		failed = units.Count(m.Failed)
 	}
-	text += fmt.Sprintf("of %s begun from %.1f s to %.1f s, %s failed",
-		units.Counted(int(m.Acquired+m.Failed), "acquire"), m.FromMs/1e3, m.ToMs/1e3, failed)
-	if m.Acquired > 0 {
-		text += "; the slowest grant took " + units.Latency(m.Max)
-	}
-	return text
+	return text + fmt.Sprintf("of %s begun from %.1f s to %.1f s, %s failed%s",
+		units.Counted(int(m.Acquired+m.Failed), "acquire"), m.FromMs/1e3, m.ToMs/1e3, failed, slowest)
 }
 
-// justBeforeMs is how long before a fault an acquire may have begun that the fault has then held up. An older acquire was
-// already waiting for another reason, such as an earlier fault.
+// justBeforeMs is how long before a fault a piece of the time line may have ended, if the fault is to explain its slowest grant.
+// An older acquire was already waiting for another reason, such as an earlier fault.
 const justBeforeMs = 100
 
 // during sums up the pieces of the time line touched by a fault. It leaves out percentiles because they do not add up. A caller
