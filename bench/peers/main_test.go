@@ -21,7 +21,7 @@ func TestEveryLibraryRunsItsCyclesOnRealServers(t *testing.T) {
 	out := ran(t, "-d 20ms -rounds 1 -callers 1")
 	mustContain(t, out, "| rueidislock ", "rueidislock: rueidis/rueidislock, TryWithContext",
 		"`cd bench/peers && go run .", "GOMAXPROCS", "3 redis-servers", "| client: floor ", "| servers: redlock ",
-		"| client: redlock-do-500-permits ", "| client: redsync-auto ", "| client: redislock-auto ",
+		"| client: redlock-do-500-permits ", "| client: redsync-auto ", "| client: redislock-auto, ONE node ",
 		"relative to TryAcquire and Release")
 	mustStandApart(t, out)
 }
