@@ -14,7 +14,6 @@
 //	redistest       real servers, Sentinel sets and Clusters to start, secure, pause and kill
 //	resp, hook      the server's side of the protocol; a go-redis hook from a function
 //	dns, tempfile   a name server in memory; files that end with a test
-//	roletest        lets a test program play the commands that its tests start
 //	printing        prints a value while it is in use
 //	borrow          strings whose bytes are reused
 //	seeded, long    seeds for virtual time; the switch for long tests
