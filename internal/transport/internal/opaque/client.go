@@ -41,7 +41,7 @@ type Client struct {
 	cluster *cluster.Cluster // idle if the client leads to a single server
 	vetted  vetted           // caches the checks that the hooks do not build key names from ctx values
 	ended   atomic.Uint32    // how many connections had ended at the latest Connect; only Connect writes it
-	refused atomic.Bool      // a hook, perhaps a rate limiter, failed the latest Link; Connect then skips its extra pings
+	refused atomic.Bool      // a hook, perhaps a rate limiter, has kept the client from using up its dead connections
 }
 
 // New returns a Client that sends through client. It sends nothing yet.
@@ -70,7 +70,8 @@ func (c *Client) IsCluster() bool { return c.cluster.WasGreeted() }
 // Shards is [cluster.Cluster.Shards]. It returns nil for a single server.
 func (c *Client) Shards() (shardOf func(key string) string) { return c.cluster.Shards() }
 
-// NoteFailure records the error that has ended a Link. If a hook caused it, the next Connect sends no extra pings.
+// NoteFailure records the error that has ended a Link. If a hook caused it, Connect sends no extra pings until
+// a greeting has got past the hook.
 func (c *Client) NoteFailure(err error) { c.refused.Store(pipeline.IsHookError(err)) }
 
 // RefusesAll sends a pipeline without keys, and reports whether a hook has stopped even that.
@@ -105,8 +106,8 @@ func (c *Client) Advise(err error) error {
 // greeting meets a closed connection then. isOverdue says that a connection which is still in use may have died.
 func (c *Client) Connect(ctx context.Context, past History, isOverdue bool) (*Link, error) {
 	ended := past.Ended()
-	idleMayBeDead := c.ended.Swap(ended) != ended || isOverdue
 	refused := c.refused.Swap(false)
+	idleMayBeDead := c.ended.Swap(ended) != ended || isOverdue || refused
 	for tries := 1; ; tries++ {
 		if idleMayBeDead && !refused && c.shouldUseUpIdle() {
 			c.useUpIdle(ctx)
@@ -114,6 +115,12 @@ func (c *Client) Connect(ctx context.Context, past History, isOverdue bool) (*Li
 		link, err := c.greet(ctx, past)
 		if err == nil {
 			return link, nil
+		}
+		// Suppose that the server has restarted, and a hook stops this greeting. The dead connections are then all still in the
+		// pool. If each later dial used up only one of them, holders would reach the server too late to restore their keys.
+		refused = idleMayBeDead && pipeline.IsHookError(err)
+		if refused {
+			c.refused.Store(true)
 		}
 		metDeadIdle := idleMayBeDead && pipeline.WasClosed(err)
 		// The first greeting may time out on a slow DNS look-up. The client finishes that dial anyway, so a retry can succeed.
