@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -64,5 +65,27 @@ func TestNodesThatHaveBecomeSlowLeaveTimeToFindAPermitBehindADeadToken(t *testin
 		takeElsewhere(w, manyPermits-1)
 		w.GateOf(l, "exports").Store(wire.PermitName("exports", manyPermits-1), newToken("dead"), time.Hour)
 		require.NoError(t, errorOf(l.TryAcquire(t.Context(), "exports", time.Minute, redlock.Permits(manyPermits))))
+	})
+}
+
+// After an outage, a poller begins with a sample again. It may need the rest of its time to outwait a hand-over.
+func TestAListedWaiterGoesFromItsSampleStraightToAllPermits(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		node := w.Nodes[0]
+		takeElsewhere(w, manyPermits)
+		steady := redlock.WithBackoff(100*time.Millisecond, 100*time.Millisecond)
+		w.StartWaiting(w.Open(steady), "exports", redlock.Permits(manyPermits))
+		time.Sleep(500 * time.Millisecond)
+		node.Fail(func(string) string { return "BUSY Redis is busy running a script." })
+		time.Sleep(300 * time.Millisecond)
+		node.Fail(nil)
+		offers := make(chan string, 100)
+		node.Intercept(func(_ *server.Peer, args []string) bool {
+			if args[0] == "EVALSHA" && args[1] == seam.Scripts.Acquire.SHA && len(offers) < cap(offers) {
+				offers <- args[2]
+			}
+			return false
+		})
+		require.Equal(t, []string{"16", "1000"}, []string{<-offers, <-offers})
 	})
 }
