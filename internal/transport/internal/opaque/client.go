@@ -41,7 +41,8 @@ type Client struct {
 	cluster *cluster.Cluster // idle if the client leads to a single server
 	vetted  vetted           // caches the checks that the hooks do not build key names from ctx values
 	ended   atomic.Uint32    // how many connections had ended at the latest Connect; only Connect writes it
-	refused atomic.Bool      // a hook, perhaps a rate limiter, has kept the client from using up its dead connections
+	excuses atomic.Int64     // how many more closed connections count as dead idle ones; see [Client.Connect]
+	refused atomic.Bool      // a hook, perhaps a rate limiter, failed the latest Link; Connect then begins without pings
 }
 
 // New returns a Client that sends through client. It sends nothing yet.
@@ -70,8 +71,7 @@ func (c *Client) IsCluster() bool { return c.cluster.WasGreeted() }
 // Shards is [cluster.Cluster.Shards]. It returns nil for a single server.
 func (c *Client) Shards() (shardOf func(key string) string) { return c.cluster.Shards() }
 
-// NoteFailure records the error that has ended a Link. If a hook caused it, Connect sends no extra pings until
-// a greeting has got past the hook.
+// NoteFailure records the error that has ended a Link. If a hook caused it, the next Connect begins without pings.
 func (c *Client) NoteFailure(err error) { c.refused.Store(pipeline.IsHookError(err)) }
 
 // RefusesAll sends a pipeline without keys, and reports whether a hook has stopped even that.
@@ -104,25 +104,30 @@ func (c *Client) Advise(err error) error {
 // Connect greets the server, and returns a Link that the caller must close. After one of the client's connections has
 // died, all its idle connections may be dead too. The server is not to blame for them, so Connect tries again if a
 // greeting meets a closed connection then. isOverdue says that a connection which is still in use may have died.
+//
+// The doubt outlasts a call, because a hook may stop its greeting before any dead connection is used up. If each later call
+// used up only one, holders would restore their keys too late. But the doubt excuses only MaxStuck closed connections, because
+// a proxy closes every connection while its server is down, and pings for each would keep a rate limiter empty.
 func (c *Client) Connect(ctx context.Context, past History, isOverdue bool) (*Link, error) {
 	ended := past.Ended()
+	hasNewDoubt := c.ended.Swap(ended) != ended || isOverdue
+	if hasNewDoubt {
+		c.excuses.Store(MaxStuck)
+	}
 	refused := c.refused.Swap(false)
-	idleMayBeDead := c.ended.Swap(ended) != ended || isOverdue || refused
+	pingsFirst := hasNewDoubt && !refused
 	for tries := 1; ; tries++ {
-		if idleMayBeDead && !refused && c.shouldUseUpIdle() {
+		if pingsFirst && c.shouldUseUpIdle() {
 			c.useUpIdle(ctx)
 		}
 		link, err := c.greet(ctx, past)
 		if err == nil {
+			c.excuses.Store(0)
 			return link, nil
 		}
-		// Suppose that the server has restarted, and a hook stops this greeting. The dead connections are then all still in the
-		// pool. If each later dial used up only one of them, holders would reach the server too late to restore their keys.
-		refused = idleMayBeDead && pipeline.IsHookError(err)
-		if refused {
-			c.refused.Store(true)
-		}
-		metDeadIdle := idleMayBeDead && pipeline.WasClosed(err)
+		// While a hook held up this call's pings, later calls may have spent the excuses, with no room for pings of their own.
+		metDeadIdle := pipeline.WasClosed(err) && (c.excuses.Add(-1) >= 0 || hasNewDoubt)
+		pingsFirst = metDeadIdle
 		// The first greeting may time out on a slow DNS look-up. The client finishes that dial anyway, so a retry can succeed.
 		mayBeLookingUp := !past.Introduced() && handshake.IsLate(err)
 		if !metDeadIdle && !mayBeLookingUp || tries == MaxStuck {
