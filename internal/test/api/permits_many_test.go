@@ -86,6 +86,8 @@ func TestAListedWaiterGoesFromItsSampleStraightToAllPermits(t *testing.T) {
 			}
 			return false
 		})
+		time.Sleep(2 * time.Second)
+		require.GreaterOrEqual(t, len(offers), 2)
 		require.Equal(t, []string{"16", "1000"}, []string{<-offers, <-offers})
 	})
 }

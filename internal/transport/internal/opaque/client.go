@@ -41,7 +41,7 @@ type Client struct {
 	cluster *cluster.Cluster // idle if the client leads to a single server
 	vetted  vetted           // caches the checks that the hooks do not build key names from ctx values
 	ended   atomic.Uint32    // how many connections had ended at the latest Connect; only Connect writes it
-	excuses atomic.Int64     // how many more closed connections count as dead idle ones; see [Client.Connect]
+	excuses atomic.Int64     // how many more greetings may meet a closed connection, and be tried again
 	refused atomic.Bool      // a hook, perhaps a rate limiter, failed the latest Link; Connect then begins without pings
 }
 
@@ -106,7 +106,7 @@ func (c *Client) Advise(err error) error {
 // greeting meets a closed connection then. isOverdue says that a connection which is still in use may have died.
 //
 // The doubt outlasts a call, because a hook may stop its greeting before any dead connection is used up. If each later call
-// used up only one, holders would restore their keys too late. But the doubt excuses only MaxStuck closed connections, because
+// used up only one, holders would restore their keys too late. But later calls get only MaxStuck retries in all, because
 // a proxy closes every connection while its server is down, and pings for each would keep a rate limiter empty.
 func (c *Client) Connect(ctx context.Context, past History, isOverdue bool) (*Link, error) {
 	ended := past.Ended()
@@ -125,7 +125,8 @@ func (c *Client) Connect(ctx context.Context, past History, isOverdue bool) (*Li
 			c.excuses.Store(0)
 			return link, nil
 		}
-		// While a hook held up this call's pings, later calls may have spent the excuses, with no room for pings of their own.
+		// The call that has raised the doubt needs no excuse. While a hook held up its pings, later calls may have spent all
+		// excuses, with no room for pings of their own.
 		metDeadIdle := pipeline.WasClosed(err) && (c.excuses.Add(-1) >= 0 || hasNewDoubt)
 		pingsFirst = metDeadIdle
 		// The first greeting may time out on a slow DNS look-up. The client finishes that dial anyway, so a retry can succeed.
