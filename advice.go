@@ -51,17 +51,36 @@ func (l *Locker) adviceOnPause(r guard.Request, lasts time.Duration) error {
 
 // announcePause tells the user that a pause will block a call for long.
 func (l *Locker) announcePause(r guard.Request, left time.Duration) {
-	why := fmt.Sprintf("has run for %v: it has just started or failed over, and may have forgotten", phrase.OneTTL)
-	if l.isAfterFailover(r) {
-		why = fmt.Sprintf("has been the primary for %v: it may have failed over, and may lack", phrase.OneTTL)
-	}
-	until := "until Redis " + why + " locks that are still held" + l.wayOut(r, left)
+	until := l.explainPause(r, left)
+	l.observer.pauseToldUntil.Store(new(l.nodes.Now().Add(left)))
 	if l.cfg.onPause != nil {
 		l.cfg.onPause(left, until)
 		return
 	}
 	// This is logged even without WithLogger, because a test that seems to hang has no other clue.
 	shieldedLogger(cmp.Or(l.cfg.logger, slog.Default())).Warn(fmt.Sprintf("redlock: new locks must wait %v, %s", clock.Rounded(left), until))
+}
+
+// logPause is called after an attempt has found no quorum. It logs each pause once, because the nodes are up meanwhile, and the
+// log would otherwise end with "node up" while all calls fail.
+func (l *Locker) logPause(r guard.Request) {
+	o, now := l.observer, l.nodes.Now()
+	told := o.pauseToldUntil.Load()
+	if o.log == noLog || told != nil && !told.Over(now) {
+		return
+	}
+	if left := l.nodes.QuorumIn(r, now); left > guard.Grace && o.pauseToldUntil.CompareAndSwap(told, new(now.Add(left))) {
+		o.log.Warn(fmt.Sprintf("redlock: new locks fail for %v, %s", clock.Rounded(left), l.explainPause(r, left)))
+	}
+}
+
+// explainPause returns a clause that begins with "until".
+func (l *Locker) explainPause(r guard.Request, left time.Duration) string {
+	why := fmt.Sprintf("has run for %v: it has just started or failed over, and may have forgotten", phrase.OneTTL)
+	if l.isAfterFailover(r) {
+		why = fmt.Sprintf("has been the primary for %v: it may have failed over, and may lack", phrase.OneTTL)
+	}
+	return "until Redis " + why + " locks that are still held" + l.wayOut(r, left)
 }
 
 func (l *Locker) isAfterFailover(r guard.Request) bool {
@@ -77,7 +96,7 @@ const longPause = 65 * time.Second
 // wayOut returns a clause on how to end or avoid a pause that lasts so much longer, or "".
 func (l *Locker) wayOut(r guard.Request, lasts time.Duration) string {
 	switch codes, isDenied := l.nodes.CodesToDeclare(r); {
-	case isDenied && l.isAfterFailover(r): // the record of the failover is denied too
+	case l.lacksRightToRecord(r):
 		return l.adviceOnRecord()
 	case lasts > longPause && codes != nil:
 		return l.offerDeclaration(codes, isDenied)
@@ -88,8 +107,16 @@ func (l *Locker) wayOut(r guard.Request, lasts time.Duration) string {
 	return ""
 }
 
+// lacksRightToRecord reports whether a node has no vote on r, and its user may not read or store the date of its promotion.
+func (l *Locker) lacksRightToRecord(r guard.Request) bool {
+	return slices.ContainsFunc(l.nodes.All(), func(n *nodeset.Node) bool {
+		return wire.DeniesKey(n.Identity().Unrecorded) && l.nodes.Guard.Judge(n.Index, r, l.nodes.Now()).IsPause()
+	})
+}
+
 func (l *Locker) adviceOnRecord() string {
-	advice := "; it may begin anew in each process until you allow this user the keys " + wire.Printable(l.cfg.prefix+wire.GreetingKey) + "*"
+	advice := "; it may begin anew in each process until you allow this user the keys " + wire.Printable(l.cfg.prefix+wire.GreetingKey) +
+		"* for reading and writing"
 	if l.cfg.isAdapter {
 		return advice
 	}

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/wire/keyname"
@@ -22,7 +23,8 @@ type observer struct {
 	trace Trace
 	log   *slog.Logger // noLog if the Locker has none
 
-	reporting atomic.Int64 // goroutines of LockLost
+	reporting      atomic.Int64                  // goroutines of LockLost
+	pauseToldUntil atomic.Pointer[clock.Instant] // the end of the latest pause of which the user was told
 
 	waitTime                                        atomic.Int64
 	acquired, held, noQuorum, renewed, failed, lost atomic.Uint64
@@ -92,6 +94,7 @@ func (l *Locker) countAttempt(ctx context.Context, q *request, elapsed time.Dura
 		o.held.Add(1)
 	default:
 		o.noQuorum.Add(1)
+		l.logPause(q.forGuard())
 	}
 	if o.trace.AttemptDone != nil {
 		info := AttemptInfo{Key: q.keys[0], Elapsed: elapsed}

@@ -76,17 +76,17 @@ func TestAUserWithFewKeysIsToldAfterAFailoverWhichRightItNeeds(t *testing.T) {
 	require.NoError(t, admin.Do(t.Context(), "replicaof", host, port).Err())
 	require.NoError(t, admin.Do(t.Context(), "replicaof", "no", "one").Err())
 	require.NoError(t, admin.Do(t.Context(), "acl", "setuser", "shop", "on", ">pw", "~shop:*", "+@all", "-@dangerous", "+info").Err())
-	tryInNewProcess := func() error {
+	tryWithNewLocker := func() error {
 		rs := over(t, shop)
 		defer func() { _ = rs.Close() }()
 		return rs.NewMutex("shop:job", redsync.WithExpiry(2*time.Minute)).TryLock()
 	}
 
-	err := tryInNewProcess()
+	err := tryWithNewLocker()
 	require.ErrorContains(t, err, "the keys redlock-greeting*")
 	require.NotContains(t, err.Error(), "KeyPrefix")
 
 	require.NoError(t, admin.Do(t.Context(), "acl", "setuser", "shop", "~redlock-greeting*").Err())
-	require.ErrorContains(t, tryInNewProcess(), "may have failed over")
+	require.ErrorContains(t, tryWithNewLocker(), "may have failed over")
 	require.NoError(t, admin.Get(t.Context(), "redlock-greeting-failover").Err())
 }

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"cmp"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -30,7 +31,7 @@ type Identity struct {
 
 	Uptime          int64         // in seconds, as it has told it
 	Fraction        time.Duration // how much of the present second is over on its clock
-	AtLeast, AtMost time.Duration // its age
+	AtLeast, AtMost time.Duration // its age, up to [Oldest]
 	Early           time.Duration // in the second in which it has started, the rest of that second
 
 	Loading bool    // it is loading its data, and takes no commands
@@ -40,8 +41,13 @@ type Identity struct {
 	Role       Role
 	History    string        // the master_replid, which each start and each promotion draws anew
 	WasReplica bool          // it has had another history before; a primary that has loaded a snapshot can look the same
-	HasReplica bool          // a replica is connected
+	HasReplica bool          // a replica is connected; a backup does not count
 	Promoted   clock.Instant // since when it is the primary, at the latest, if it was promoted; INFO does not tell that
+
+	// Recorded is the date of the promotion in the server's record ([FailoverKey]). It is zero while Unrecorded says why there is no
+	// such date. Promoted is then provisional, and may be years too late.
+	Recorded   clock.Instant
+	Unrecorded error
 }
 
 // ServerMode is the kind of a server.
@@ -76,8 +82,13 @@ const (
 	RefusesKeys
 )
 
-// Oldest is the greatest age of a server. It is longer than any window of the restart guard, which is up to a year and its drift.
+// Oldest is the greatest age that counts. It is longer than any window of the restart guard, which is up to a year and its drift.
 const Oldest = 4 * 366 * 24 * time.Hour
+
+// Age converts a number of seconds that a server has told. The result is at most [Oldest], so that sums cannot overflow.
+func Age(seconds int64) time.Duration {
+	return time.Duration(min(seconds, int64(Oldest/time.Second))) * time.Second
+}
 
 // ReadIdentity reads the replies for three sections of INFO. Each may have other sections too, or be zero if it was not asked for.
 func ReadIdentity(server, persistence, replication Value) Identity {
@@ -113,8 +124,8 @@ func (id *Identity) readServer(info string) {
 	case strings.Contains(info, "_mode:sentinel"):
 		id.Mode = SentinelMode
 	}
-	id.Uptime = min(InfoNumber(info, "uptime_in_seconds"), int64(Oldest/time.Second))
-	uptime := time.Duration(id.Uptime+ExtraUptime(info)) * time.Second
+	id.Uptime = InfoNumber(info, "uptime_in_seconds")
+	uptime := Age(id.Uptime) + Age(ExtraUptime(info))
 	id.AtLeast, id.AtMost = max(0, uptime-time.Second), uptime+time.Second
 	if micros := InfoNumber(info, "server_time_usec"); micros > 0 {
 		id.Fraction = time.Duration(micros%1e6) * time.Microsecond
@@ -136,7 +147,19 @@ func (id *Identity) readReplication(info string) {
 		id.History = strings.Clone(history)
 	}
 	id.WasReplica = strings.Trim(InfoField(info, "master_replid2"), "0") != ""
-	id.HasReplica = InfoNumber(info, "connected_slaves") > 0
+	id.HasReplica = CountReplicas(info) > 0
+}
+
+// backup matches the line of a client such as redis-cli --rdb, which INFO lists as a replica. It has no port, and confirms no write.
+var backup = regexp.MustCompile(`(?m)^slave\d+:.*,port=0,state=\w+,offset=0,`)
+
+// CountReplicas returns the number of connected replicas in a reply to INFO.
+func CountReplicas(info string) int64 {
+	connected := InfoNumber(info, "connected_slaves")
+	if connected == 0 || !strings.Contains(info, ",port=0,") { // a Cluster's INFO is read too often to search each with a pattern
+		return connected
+	}
+	return max(0, connected-int64(len(backup.FindAllString(info, -1))))
 }
 
 // RoleOf returns the role in a reply to INFO. An unknown role counts as a replica's, because other servers may take writes

@@ -70,6 +70,12 @@ func ClusterRun(primaries []string) string {
 	return strings.Join(slices.Compact(slices.Sorted(slices.Values(primaries))), ",")
 }
 
+// KeepsPrimaries reports whether a result of [ClusterRun] has all the runs of an earlier one.
+func KeepsPrimaries(before, now string) bool {
+	runs := strings.Split(now, ",")
+	return !slices.ContainsFunc(strings.Split(before, ","), func(run string) bool { return !slices.Contains(runs, run) })
+}
+
 // Completes reports whether two results of [ClusterRun] differ, but only in primaries that had not told their runs
 // before.
 func Completes(before, now string) bool {

@@ -60,12 +60,15 @@ type Identity struct {
 	Replaced  bool          // it ran beside the former server, so its uptime does not date the loss of keys
 	Contested bool          // it has loaded data for longer than some TTLs, so another token may be a new holder's
 
+	Unrecorded error // why the date of its promotion is provisional, or nil
+
 	twin     int // 1 + the node that votes for its server, if that is another one; else 0
 	runID    string
 	code     string // see intact.go
 	declared bool
 	former   string        // the codes of the latest runs before this one
-	drawn    clock.Instant // when the server got its code, by a start or a promotion, at the latest
+	drawn    clock.Instant // when the server got its code: by a recorded promotion, or else by its start
+	hasGrown bool          // it is a Cluster that has all the primaries of its former run
 	loading  bool
 	early    time.Duration // see wire.Identity
 	earliest clock.Instant // the earliest instant at which it can have started
@@ -87,9 +90,10 @@ func (n Identity) told(s wire.Identity, heard, sent, now clock.Instant) Identity
 		s.Promoted = clock.Earlier(s.Promoted, now)
 	}
 	if s.RunID != "" && s.RunID != n.runID {
+		hasGrown := wire.KeepsPrimaries(n.runID, s.RunID)
 		n = Identity{Runs: n.Runs + 1, twin: n.twin, former: n.allCodes(), runID: s.RunID, loading: s.Loading, early: s.Early, met: now}
 		n.earliest, n.Started = sent.Add(-s.AtMost), now.Add(-s.AtLeast)
-		n.Booted = n.Started
+		n.Booted, n.hasGrown = n.Started, hasGrown
 		if n.Replaced = n.Runs > 1 && !heard.Over(n.Started); n.Replaced {
 			n.Started = now
 		}
@@ -113,9 +117,10 @@ func (n Identity) told(s wire.Identity, heard, sent, now clock.Instant) Identity
 		n.code, n.declared = code, false
 		n.promoted = clock.Later(n.promoted, s.Promoted) // a primary keeps its run if it is demoted and promoted again
 	}
-	if s.History != "" {
-		n.drawn = clock.Later(n.Booted, s.Promoted)
+	if n.Unrecorded != nil && s.Recorded != (clock.Instant{}) {
+		n.promoted = clock.Earlier(n.promoted, s.Promoted)
 	}
+	n.drawn, n.Unrecorded = clock.Later(n.Booted, s.Recorded), s.Unrecorded
 	if n.loading {
 		n.loading, n.ready = s.Loading, now.Add(rejoinTime(&s))
 	}

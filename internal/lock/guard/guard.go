@@ -79,8 +79,8 @@ func (g *Guard) Met(node int, s wire.Identity, sent, now clock.Instant) (started
 func (g *Guard) Opens(r Request, now clock.Instant) (opens clock.Instant) {
 	for i := range g.names {
 		opens = clock.Later(opens, g.proofDue(i, r))
-		if n := g.Identity(i); g.isBrief(n, r) && !g.Strict && n.Runs > 0 && !n.loading {
-			opens = clock.Later(opens, now.Add(g.pause(i, n, r, now)))
+		if n := g.Identity(i).atBest(); g.isBrief(&n, r) && !g.Strict && n.Runs > 0 && !n.loading {
+			opens = clock.Later(opens, now.Add(g.pause(i, &n, r, now)))
 		}
 	}
 	return opens

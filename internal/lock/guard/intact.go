@@ -38,8 +38,17 @@ func (g *Guard) MayBeDeclared(node int, r Request, now clock.Instant) bool {
 		return false
 	}
 	left := g.pause(node, &n, r, now)
+	n = n.atBest()
 	n.declared = true
 	return left > 0 && g.pause(node, &n, r, now) < left
+}
+
+// atBest returns the identity as it will be if the record shows that a promotion with a provisional date is new.
+func (n Identity) atBest() Identity {
+	if n.Unrecorded != nil {
+		n.drawn = clock.Later(n.drawn, n.Started)
+	}
+	return n
 }
 
 // MayHideRival reports whether a node has started in the lifetime of this Locker, and a declaration that the guard has not seen
@@ -57,8 +66,9 @@ func (s *Settings) isBrief(n *Identity, r Request) bool {
 // predatesChange reports whether a server may have been declared before it took the place of another. Suppose that server A was
 // truly declared when it was new, then the address led to B, and now it leads back to A. A still has its code and its declaration,
 // but lacks the locks of B. A Locker knows that if it has met the code before, or if the code's own pause was over at the change.
+// Only the record shows that a promotion has drawn the code since. A Cluster that has only gained a shard has taken no other's place.
 func (s *Settings) predatesChange(n *Identity, r Request) bool {
-	return strings.Contains(n.former, n.code) || n.Replaced && n.Started.Since(n.drawn) > s.window(s.longest(r))
+	return strings.Contains(n.former, n.code) || n.Replaced && !n.hasGrown && n.Started.Since(n.drawn) > s.window(s.longest(r))
 }
 
 // allCodes returns the node's present code and those of its latest runs.

@@ -1,10 +1,17 @@
 package api
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/alicebob/miniredis/v2/server"
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -97,4 +104,72 @@ func TestAnActiveReplicaHasNoVote(t *testing.T) {
 		require.ErrorContains(t, requirePause(t, l), "replica")
 		require.False(t, l.Stats().Nodes[0].Up)
 	})
+}
+
+func TestABackupIsNotTakenForAReplica(t *testing.T) {
+	const backup = "slave0:ip=10.0.0.9,port=0,state=wait_bgsave,offset=0,lag=0\r\n"
+	for name, c := range map[string]struct {
+		listed []string
+		waits  time.Duration
+	}{
+		"a backup":                 {[]string{backup}, 0},
+		"a backup and a replica":   {[]string{backup, "slave1:ip=10.0.0.8,port=6379,state=wait_bgsave,offset=0,lag=0\r\n"}, pauseLength + time.Second},
+		"a replica without a port": {[]string{"slave0:ip=10.0.0.8,port=0,state=online,offset=14,lag=0\r\n"}, pauseLength + time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				s := newOldServer(w.Nodes[0]).leadWithoutFormerHistory(len(c.listed))
+				s.replication.Store(new(*s.replication.Load() + strings.Join(c.listed, "")))
+				s.statistics = promotedOnce
+				requireFirstLockAfter(w, c.waits)
+			})
+		})
+	}
+}
+
+// openWithoutBursts returns a Locker behind a hook that refuses each pipeline within 30 ms of the one before.
+func openWithoutBursts(w *world.World) *redlock.Locker {
+	var admitted atomic.Int64
+	client := redis.NewClient(&redis.Options{Addr: w.Nodes[0].Addr, Dialer: w.Nodes[0].Dial})
+	w.T.Cleanup(func() { _ = client.Close() })
+	client.AddHook(pipelineHook(func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
+		if isLogin := commands[0].Name() == "client"; !isLogin {
+			if time.Since(time.Unix(0, admitted.Load())) < 30*time.Millisecond {
+				return errors.New("rate limit exceeded")
+			}
+			admitted.Store(time.Now().UnixNano())
+		}
+		return send(ctx, commands)
+	}))
+	return w.OpenClients([]redis.UniversalClient{world.HiddenClient{UniversalClient: client}}, unlogged)
+}
+
+func TestARateLimitWithoutBurstsNeitherStopsLocksNorHidesAPromotion(t *testing.T) {
+	for name, c := range map[string]struct {
+		prepare func(s *oldServer)
+		waits   time.Duration
+	}{
+		"a replica":          {func(*oldServer) {}, 0},
+		"a hidden promotion": {func(s *oldServer) { s.statistics = promotedOnce }, pauseLength},
+		"a promotion":        {func(s *oldServer) { s.promote("abcdef12") }, pauseLength},
+		"no INFO default": {func(s *oldServer) {
+			s.Intercept(func(c *server.Peer, args []string) bool {
+				isUnknown := slices.Equal(args, []string{"INFO", "default"})
+				if isUnknown {
+					c.WriteBulk("")
+				}
+				return isUnknown
+			})
+		}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				c.prepare(newOldServer(w.Nodes[0]).leadWithoutFormerHistory(1))
+				begin := time.Now()
+				_, err := openWithoutBursts(w).Acquire(t.Context(), "orders", pauseTTL, redlock.Wait(time.Minute))
+				require.NoError(t, err)
+				require.WithinRange(t, time.Now(), begin.Add(c.waits), begin.Add(c.waits+pauseLength/2))
+			})
+		})
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/alicebob/miniredis/v2/server"
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -334,16 +335,30 @@ func TestTheLogLineOfALongPauseHasALineThatSurvivesTheLog(t *testing.T) {
 
 // openMovable returns a Locker whose only address leads to the first node, and a function that makes it lead to another.
 func openMovable(w *world.World) (l *redlock.Locker, moveTo func(i int)) {
+	l, switchTo := openSwitchable(w, plainClientOf)
+	return l, func(i int) {
+		switchTo(i)
+		time.Sleep(15 * time.Second)
+	}
+}
+
+// openSwitchable is openMovable for any client, and its function returns at the instant of the change.
+func openSwitchable(w *world.World, clientOf func(world.Endpoint) redis.UniversalClient) (l *redlock.Locker, switchTo func(i int)) {
 	var present atomic.Int32
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return w.Nodes[present.Load()].Dial(ctx, network, addr)
 	}
-	l = w.OpenAt([]world.Endpoint{{Addr: w.Nodes[0].Addr, Dial: dial}}, unlogged)
+	client := clientOf(world.Endpoint{Addr: w.Nodes[0].Addr, Dial: dial})
+	w.T.Cleanup(func() { _ = client.Close() })
+	l = w.OpenClients([]redis.UniversalClient{client}, unlogged, world.WithClocks(world.Now, time.Now))
 	return l, func(i int) {
 		time.Sleep(20 * time.Second) // so that the Locker has heard the former server since the other has started
 		w.Nodes[present.Swap(int32(i))].Cut()
-		time.Sleep(15 * time.Second)
 	}
+}
+
+func plainClientOf(e world.Endpoint) redis.UniversalClient {
+	return redis.NewClient(&redis.Options{Addr: e.Addr, Dialer: e.Dial})
 }
 
 func TestADeclarationCountsAfterAChangeOfServerOnlyIfItCanConcernThatChange(t *testing.T) {
@@ -373,22 +388,6 @@ func TestADeclarationCountsAfterAChangeOfServerOnlyIfItCanConcernThatChange(t *t
 					require.NotContains(t, requirePause(t, l).Error(), intactKey, "a declaration would not help")
 				}
 			})
-		})
-	}
-}
-
-// A holder has no time to read the record at once, so it takes each promotion for new at first.
-func TestAnOldServersDeclarationCountsAfterAChangeOnlyIfItsPromotionIsNew(t *testing.T) {
-	for record, want := range map[string]error{"": nil, "abcdef12 1": redlock.ErrNoQuorum} {
-		world.Run(t, 2, func(t *testing.T, w *world.World) {
-			s := newOldServer(w.Nodes[1]).promote("abcdef12")
-			s.Store(failoverKey, record, 0)
-			s.Store(intactKey, "abcdef12", 0)
-			l, moveTo := openMovable(w)
-			w.Hold(l, "held", time.Hour)
-			moveTo(1)
-			_, err := l.TryAcquire(t.Context(), "orders", 10*time.Minute)
-			require.ErrorIs(t, err, want)
 		})
 	}
 }

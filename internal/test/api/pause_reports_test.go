@@ -260,3 +260,27 @@ func TestAWaiterThatStartsBeforeItsServerIsToldOfThePauseInsteadOfTheOutage(t *t
 		}
 	})
 }
+
+func TestARunningLockerLogsOnceForEachPauseThatNewLocksFail(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		var book logbook
+		l := w.Open(redlock.WithLogger(book.logger()))
+		fail := func() {
+			for range 3 {
+				time.Sleep(time.Second)
+				_, err := l.TryAcquire(t.Context(), "orders", pauseTTL)
+				require.ErrorIs(t, err, redlock.ErrNoQuorum)
+			}
+		}
+		for restarts := range 2 {
+			w.Nodes[0].Stop()
+			fail()
+			require.Equal(t, restarts, book.count("new locks"), "an outage is not a pause")
+			w.Nodes[0].StartEmpty()
+			time.Sleep(2 * time.Second)
+			fail()
+			require.Equal(t, restarts+1, book.count("new locks"))
+			time.Sleep(pauseLength)
+		}
+	})
+}

@@ -29,6 +29,7 @@ type oldServer struct {
 	replicas    string // the reply to CLIENT LIST, which is denied if this is ""
 	statistics  string // the reply to INFO commandstats, which is an error if it begins with -
 	deniesKey   bool
+	deniesWrite bool // of redlock's own keys
 	isLoading   atomic.Bool
 }
 
@@ -52,7 +53,8 @@ func newOldServer(n *world.Node) *oldServer {
 			c.WriteBulk(s.statistics)
 		case command == "CLIENT list type slave" && s.replicas != "":
 			c.WriteBulk(s.replicas)
-		case command == "CLIENT list type slave", strings.Contains(command, "redlock-greeting-") && s.deniesKey:
+		case command == "CLIENT list type slave", strings.Contains(command, "redlock-greeting-") && s.deniesKey,
+			strings.HasPrefix(command, "SET redlock-greeting-") && s.deniesWrite:
 			c.WriteError("NOPERM no permissions to access it")
 		default:
 			return false
@@ -255,9 +257,13 @@ func TestTheFirstContactWithADistantServerHasTimeToDateItsPromotion(t *testing.T
 }
 
 func TestAUserWhoCannotStoreTheRecordIsToldWhyEachProcessWaits(t *testing.T) {
-	for _, info := range []string{"", "connected_slaves:1\r\n"} {
+	for _, c := range []struct {
+		info    string
+		mayRead bool
+	}{{}, {info: "connected_slaves:1\r\n"}, {mayRead: true}} {
 		world.Run(t, 1, func(t *testing.T, w *world.World) {
-			newOldServer(w.Nodes[0]).promote("abcdef12", info).deniesKey = true
+			s := newOldServer(w.Nodes[0]).promote("abcdef12", c.info)
+			s.deniesKey, s.deniesWrite = !c.mayRead, true
 			var log logbook
 			l := w.OpenNow(redlock.WithLogger(log.logger()))
 			w.Hold(l, "first", pauseTTL)
@@ -324,5 +330,65 @@ func TestAUserWhoMayNotAskForTheRoleHasNoVote(t *testing.T) {
 		w.Nodes[0].Answer(nil)
 		time.Sleep(2 * time.Second)
 		w.Hold(l, "orders", time.Hour)
+	})
+}
+
+func TestAProcessThatCannotStoreTheRecordWaitsOnceForEachPromotion(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		s := newOldServer(w.Nodes[0])
+		s.deniesKey = true
+		for _, id := range []string{"abcdef12", "12345678"} {
+			time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
+			s.promote(id)
+			requireFirstLockAfter(w, pauseLength+time.Second)
+			requireFirstLockAfter(w, 0)
+		}
+	})
+}
+
+// Commit 02d1038b took 126489600 s for the uptime of any older server, and stored that number, less the age of a replica.
+func TestARecordAgesOnAServerThatHasRunForManyYears(t *testing.T) {
+	const whole, year = pauseLength + time.Second, 365 * 24 * time.Hour
+	for _, c := range []struct {
+		uptime time.Duration
+		record string
+		waits  time.Duration
+	}{
+		{5 * year, "", whole},
+		{5 * year, "abcdef12 900", 0},
+		{5 * year, "abcdef12 126489600", whole},
+		{5 * year, "abcdef12 126489590", whole},
+		{4 * year, "abcdef12 126000000", 0},
+		{290 * year, "abcdef12 900", 0},
+	} {
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			s := newOldServer(w.Nodes[0]).promote("abcdef12")
+			s.started = time.Now().Add(-c.uptime)
+			s.Store(failoverKey, c.record, 0)
+			requireFirstLockAfter(w, c.waits)
+			requireFirstLockAfter(w, 0)
+		})
+	}
+}
+
+func TestThePauseEndsOnceARefusedRecordCanBeRead(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		s := newOldServer(w.Nodes[0]).promote("abcdef12")
+		s.Store(failoverKey, "abcdef12 900", 0)
+		s.Intercept(func(c *server.Peer, args []string) bool {
+			isRefused := args[0] == "GET" && args[1] == failoverKey
+			if isRefused {
+				c.WriteError("ERR not now")
+			}
+			return isRefused
+		})
+		time.AfterFunc(3*time.Second, func() { s.Intercept(nil) })
+		begin := time.Now()
+		w.Hold(w.OpenNow(unlogged), "orders", pauseTTL)
+		require.WithinRange(t, time.Now(), begin.Add(3*time.Second), begin.Add(5*time.Second))
+
+		s.Record()
+		time.Sleep(time.Minute)
+		require.Empty(t, s.Commands(failoverKey))
 	})
 }

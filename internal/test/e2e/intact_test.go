@@ -1,11 +1,14 @@
 package e2e
 
 import (
+	"fmt"
 	"net"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -101,4 +104,36 @@ func TestDeclarationOutlivesNeitherAPromotionNorAFailoverAndBack(t *testing.T) {
 	replicate(t, first, second)
 	promote(first)
 	requireVoid(t, first, value, running)
+}
+
+func TestAClusterCanBeDeclaredAfterItHasGainedAShardButNotAfterItHasLostOne(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	const ttl = 2 * time.Minute // only the error of a long pause offers a declaration
+	cluster := redistest.ClusterForTest(t)
+	joiner, key := cluster.AddPrimary(redistest.ForTest), tagOn(cluster, 0)
+	admin := redis.NewClusterClient(cluster.Options())
+	t.Cleanup(func() { _ = admin.Close() })
+	offer := regexp.MustCompile(`SET ` + intactKey + ` (\w+)`)
+	nextPause := func(l *redlock.Locker) (text string) {
+		eventually(t, func() bool {
+			_, err := l.TryAcquire(t.Context(), unused(key), ttl)
+			text = fmt.Sprint(err)
+			return strings.Contains(text, "ends by itself")
+		}, "a pause")
+		return text
+	}
+
+	before := openCluster(t, cluster)
+	awaitGrant(t, before, key, ttl)
+	cluster.MoveSlot(key, joiner, func(string) {})
+	code := offer.FindStringSubmatch(nextPause(before))
+	require.NotNil(t, code)
+	require.NoError(t, admin.Set(t.Context(), intactKey, code[1], 0).Err())
+	awaitGrant(t, before, key, ttl)
+
+	after := openCluster(t, cluster)
+	awaitGrant(t, after, key, ttl)
+	cluster.MoveSlot(key, 0, func(string) {})
+	require.NotRegexp(t, offer, nextPause(after))
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/transport/eviction"
+	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -54,7 +55,7 @@ func (c *conn) untilInfo(now pulse.Moment) time.Duration {
 		// One late answer is checked at once, because through a client the greeting after any pause is late. A watched
 		// socket is not: the answer would allow a dial beside it, which cuts off a restore over a narrow link.
 		period = 0
-	case watched && !known:
+	case watched && !known, c.node.wantsInfo.Load():
 		period = watchedProbe
 	case watched:
 		period = WatchedPeriod
@@ -66,8 +67,12 @@ func (c *conn) untilInfo(now pulse.Moment) time.Duration {
 	return min(period-now.Clock.Since(c.asked.Clock), c.untilRole(now))
 }
 
-// RefreshRole makes the node ask for its server's role, and so for its code, as soon as the latest answer is a second old.
-func (n *Node) RefreshRole() { n.wantsRole.Store(true) }
+// RefreshRole makes the node ask for its server's role, and so for its code, as soon as the latest answer is a second old. If the
+// date of its promotion is provisional, the node then tries the record again.
+func (n *Node) RefreshRole() {
+	n.promotions.IsDue.Store(true)
+	n.wantsRole.Store(true)
+}
 
 // untilRole returns the time until the server should be asked for its role.
 func (c *conn) untilRole(now pulse.Moment) time.Duration {
@@ -81,7 +86,7 @@ func (c *conn) untilRole(now pulse.Moment) time.Duration {
 // that has turned commands away may have lost its scripts in a restart.
 func (c *conn) needsInfo(calls []*Call, rewrites bool, now pulse.Moment) bool {
 	if c.node.Opaque() && !c.node.Trusted {
-		if rewrites || len(calls) == maxChunk || slices.ContainsFunc(calls, (*Call).dependsOnRun) { // a full chunk may not be the last
+		if rewrites || len(calls) == maxChunk || slices.ContainsFunc(calls, c.needsRun) { // a full chunk may not be the last
 			return true
 		}
 	}
@@ -93,6 +98,12 @@ func (c *conn) needsInfo(calls []*Call, rewrites bool, now pulse.Moment) bool {
 	}
 	doubted := rewrites || len(calls) > 0 && !c.known.Load()
 	return doubted && c.asking.Load() == 0 || c.untilInfo(now) <= 0
+}
+
+// needsRun reports whether a call needs INFO in the worker's pipeline. A suspect gets it in its lane. An INFO beside that lane could
+// take the only pipeline that a rate limit admits at a time, and so keep the key a suspect for ever.
+func (c *conn) needsRun(call *Call) bool {
+	return call.dependsOnRun() && (c.bridge == nil || !c.bridge.suspects.has(call.Key, c.node.Clock))
 }
 
 // needsMemory reports whether the server may evict, and its last answer is too old to judge a grant by. On a socket, a question
@@ -109,6 +120,7 @@ func (c *conn) needsMemory(now pulse.Moment) bool {
 func (c *conn) askInfo(now pulse.Moment) {
 	c.asked, c.out.batch.identifies = now, true
 	c.asking.Add(1)
+	c.node.wantsInfo.Store(false)
 	c.node.loneCalls.Store(0) // or its answer would begin a loan in an idle process
 	replies, asked := new(infoReplies), now.Clock
 	last, reply := wire.InfoServer, &replies.server
@@ -195,11 +207,18 @@ func (c *conn) meetAgain(id wire.Identity, asked clock.Instant) {
 	case isPromoted && !n.Trusted:
 		c.leave(errPromoted)
 	default:
+		c.greeting.Promotion = c.catchUp()
 		c.meet(id, asked, false)
-		if c.greeting.Promotion.ID != "" {
-			c.greeting.Promotion = n.promotions.CatchUp(c.greeting.Promotion, n.askOrDrop)
-		}
 	}
+}
+
+// catchUp returns the best date so far of the promotion that the greeting has found.
+func (c *conn) catchUp() handshake.Promotion {
+	met := c.greeting.Promotion
+	if met.Unrecorded != nil && c.bridge != nil && c.bridge.link.IsCluster() {
+		return c.bridge.link.ClusterPromotion()
+	}
+	return c.node.promotions.CatchUp(met, c.node.askOrDrop)
 }
 
 // askOrDrop calls heed only if the server answers.
@@ -232,7 +251,7 @@ func (c *conn) meet(id wire.Identity, asked clock.Instant, greeting bool) {
 	isStillReplica := !greeting && id.Role == wire.Untold && n.replica.Load()
 	told := false
 	if id.Role != wire.Replica && !isStillReplica {
-		id.Promoted = c.greeting.Promotion.Over
+		c.greeting.Promotion.AddTo(&id)
 		accepted, unfit := n.Hooks.Met(id, asked)
 		told = accepted || n.Trusted
 		n.setUnfit(unfit)

@@ -109,6 +109,7 @@ type Node struct {
 	abandoned atomic.Int32  // closed bridges whose pipelines may still store a token; see [bridge.abandon]
 	stopping  atomic.Bool
 	wantsRole atomic.Bool            // see RefreshRole
+	wantsInfo atomic.Bool            // see handshake.Promotions.Hurry
 	watch     atomic.Int32           // see watchOff
 	refusals  atomic.Int32           // of acquires and renewals since the last write, up to maxErrors; set by the reader
 	runID     atomic.Pointer[string] // the latest that a server has told
@@ -153,6 +154,10 @@ func Open(o Options, settings *redis.Options) *Node {
 	n := &Node{Options: o, settings: settings, wake: make(chan struct{}, 1), exited: make(chan struct{}), loan: make(chan *worker, 1)}
 	n.promotions.IsUrgent = func() bool { return n.isWatched() && n.LatestRunID() != "" }
 	n.promotions.WasSeenAsReplica = func(runID string) bool { return n.replica.Load() && runID == n.LatestRunID() }
+	n.promotions.Hurry = func() {
+		n.wantsInfo.Store(true)
+		n.rouse()
+	}
 	n.oldest.Store(int64(never))
 	n.errSlow = wire.NoAnswerWithin(o.Timeout)
 	n.life, n.endLife = context.WithCancel(context.Background())

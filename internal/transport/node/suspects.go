@@ -162,6 +162,12 @@ func (s *suspects) count(now func() clock.Instant) (keys, open int) {
 	return len(s.byKey), len(s.open)
 }
 
+// has reports whether the calls with this [Call.Key] go to a lane. It is false for [AnyKey].
+func (s *suspects) has(key string, now func() clock.Instant) bool {
+	keys, _ := s.count(now)
+	return keys > 0 && key != AnyKey && s.groupOf(keyID(maphash.String(keySeed, key)), now()) != cleared
+}
+
 // enter adds a pipeline to s.open until [suspects.leave]. If too many are stuck in the client, it returns an error instead.
 func (s *suspects) enter(id keyID) error {
 	s.mu.Lock()

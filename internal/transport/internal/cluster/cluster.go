@@ -63,7 +63,7 @@ type Cluster struct {
 // New returns a Cluster for the sender's client, which may turn out to lead to a single server. It sends nothing.
 func New(cfg Config, sender *pipeline.Sender) *Cluster {
 	c := &Cluster{cfg: cfg, sender: sender, witnesses: witnesses{byRun: make(map[string]*redis.Client)}}
-	c.promotions.over = make(map[string]clock.Instant)
+	c.promotions.dates = make(map[string]handshake.Promotion)
 	return c
 }
 
@@ -147,7 +147,8 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 		}
 		greeting.Identity = found.identity(refusal)
 		if !c.cfg.Trusted {
-			greeting.Promotion.Over = c.datePromotions(ctx, life, found)
+			l.heard = c.cfg.Clock()
+			greeting.Promotion = l.datePromotions(ctx)
 		}
 		if doubted := c.doubted.Load(); doubted != nil && !doubted.isLike(found) { // the change explains the unknown voter
 			c.doubted.Store(nil)

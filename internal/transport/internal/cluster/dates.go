@@ -64,7 +64,7 @@ func (c *Cluster) noteDates(ctx context.Context, t *topology) bool {
 	}
 	up, seen := t.up(), slotdate.Topology{Degraded: t.isDegraded()}
 	for _, p := range up {
-		promoted, _ := c.promotionOf(p)
+		promoted := c.promotionOf(p).Over
 		seen.Primaries = append(seen.Primaries, slotdate.Primary{
 			Server: slotdate.ReadServer(p.info), Name: p.name, Slots: p.ranges(), Promoted: promoted,
 		})

@@ -39,6 +39,7 @@ type Link struct {
 	cluster  *Cluster
 	life     context.Context // ends when the Link is closed, which stops its background work
 	topology *topology       // nil if the primaries refuse to be discovered
+	heard    clock.Instant   // the primaries of the topology had said who they are by then
 	seeksKey bool            // the discovery failed only because the ACL denies the keys that it made up to reach primaries
 
 	isRedirected bool // the client follows MOVED and ASK

@@ -47,7 +47,7 @@ func withShards(t *testing.T, test func(t *testing.T, c *Cluster, shards []*fake
 			time.Sleep(time.Minute) // the client's dials must end before the bubble does
 		})
 		test(t, New(Config{
-			Greeter: handshake.Greeter{Pulse: pulse.New(clock.Now), Release: script},
+			Greeter: handshake.Greeter{Pulse: pulse.New(clock.Now), Release: script, Promotions: &handshake.Promotions{Hurry: func() {}}},
 			Timeout: time.Second, Clock: clock.Now, Dates: new(slotdate.Book), Memory: new(eviction.Book), Life: t.Context(),
 			CheckPeriod: time.Second, MaxBusy: 10, MaxPatience: 50 * time.Millisecond, KnownRun: func() string { return "" },
 		}, sender), shards)

@@ -55,6 +55,10 @@ func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 	} else if !g.Trusted {
 		commands = append(commands, wire.InfoDefault)
 	}
+	asksCommands := g.Promotions != nil && g.Promotions.asksCommands.Load()
+	if asksCommands {
+		commands = append(commands, infoCommands)
+	}
 	questions := len(commands)
 	for _, s := range g.Scripts {
 		commands = append(commands, s.Load())
@@ -91,7 +95,11 @@ func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 	if err != nil {
 		return err
 	}
-	return g.datePromotion(send, result, heard.Clock)
+	var statistics wire.Value
+	if asksCommands {
+		statistics = replies[questions-1]
+	}
+	return g.datePromotion(send, result, heard.Clock, statistics)
 }
 
 // readDefaultSections takes the replies to a greeting's four INFO, of which the last has the default sections. A proxy may know
@@ -102,6 +110,7 @@ func (g *Greeter) readDefaultSections(send SendFunc, infos []wire.Value, isPlain
 	if !isPlain && wire.RoleOf(reply.Text) == wire.Untold && !id.IsMiniredis() {
 		replies, err := send(wire.InfoPlain)
 		if err != nil {
+			g.AsksPlain.Store(pipeline.IsHookError(err)) // a rate limit without bursts refuses each greeting's second pipeline
 			return err
 		}
 		reply = replies[0]

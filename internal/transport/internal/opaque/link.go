@@ -48,6 +48,9 @@ func (l *Link) ClusterIdentity(withHistory bool) wire.Identity {
 	return l.cluster.Identity(withHistory)
 }
 
+// ClusterPromotion is [cluster.Link.Promotion], and is only for a Cluster.
+func (l *Link) ClusterPromotion() handshake.Promotion { return l.cluster.Promotion() }
+
 // IsLeftOver is [cluster.Link.IsLeftOver]. It returns false for one server.
 func (l *Link) IsLeftOver(reply wire.Value) bool {
 	return l.cluster != nil && l.cluster.IsLeftOver(reply)

@@ -1,0 +1,127 @@
+package handshake
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// INFO shows that a server was promoted, but not when. So Lockers keep a record on it (wire.FailoverKey): its master_replid, and
+// an uptime at which its promotion was over. Each promotion draws a new master_replid, so a record is true whoever writes it, and
+// however late, and one that a replica has carried to the next failover does not count there. A record has no TTL, because
+// volatile-lru could then evict it.
+
+// Promoted is a server that has told that it was promoted.
+type Promoted struct {
+	wire.Identity
+	Heard clock.Instant // when it had told that
+	Key   string        // of its record
+}
+
+// Date reads the server's record, or else stores one. It takes up to three round trips, and fails only if the server does not
+// answer. mayList says that all commands of a pipeline reach the same server.
+func (s Promoted) Date(send SendFunc, mayList bool) (Promotion, error) {
+	replies, err := orRefusal(send([]any{"get", s.Key}))
+	if err != nil {
+		return Promotion{}, err
+	}
+	if recorded, ok := s.readRecord(replies[0]); ok {
+		return recorded, nil
+	}
+	over := s.knownOver()
+	if mayList {
+		if over, err = s.dateByReplicas(send, over); err != nil {
+			return Promotion{}, err
+		}
+	}
+	if replies[0].Err() == nil {
+		if replies, err = orRefusal(send(s.record(over))); err != nil {
+			return Promotion{}, err
+		}
+	}
+	return s.dated(over, replies[0].Err()), nil
+}
+
+// orRefusal turns a hook's refusal of a pipeline into its only reply.
+func orRefusal(replies []wire.Value, err error) ([]wire.Value, error) {
+	if pipeline.IsHookError(err) {
+		return []wire.Value{{Kind: wire.Failure, Text: err.Error()}}, nil
+	}
+	return replies, err
+}
+
+// readRecord returns the promotion as a record dates it. ok is false unless the reply is a record of this promotion.
+func (s Promoted) readRecord(reply wire.Value) (_ Promotion, ok bool) {
+	id := s.History
+	text, isOfThis := strings.CutPrefix(reply.Text, id+" ")
+	over, err := strconv.ParseInt(text, 10, 64)
+	if !isOfThis || err != nil || over < 0 || over > s.Uptime || s.mayBeCapped(over) {
+		return Promotion{}, false
+	}
+	return s.dated(over, nil), true
+}
+
+// mayBeCapped reports whether a record may come from commit 02d1038b, which took no uptime for longer than wire.Oldest. On an older
+// server, it dated even today's promotion at that uptime, less the age of a replica.
+func (s Promoted) mayBeCapped(over int64) bool {
+	const limit = int64(wire.Oldest / time.Second)
+	return s.Uptime > limit && limit/2 < over && over <= limit
+}
+
+// replicaAge matches the age of a connection in CLIENT LIST whose replica has finished its SYNC. Until then, a connection can be
+// older than the promotion.
+var replicaAge = regexp.MustCompile(`(?m) age=(\d+) .* cmd=replconf\b`)
+
+// dateByReplicas lowers an uptime at which the promotion was over, if it can. A promotion disconnects all replicas, so it is older
+// than the connection of each.
+func (s Promoted) dateByReplicas(send SendFunc, over int64) (int64, error) {
+	// INFO comes last. With an earlier uptime, the promotion would look older than it is.
+	replies, err := orRefusal(send([]any{"client", "list", "type", "slave"}, wire.InfoServer, wire.InfoReplication))
+	if err != nil || replies[0].Kind != wire.Text {
+		return over, err
+	}
+	if now := wire.ReadIdentity(replies[1], wire.Value{}, replies[2]); now.History == s.History && now.RunID == s.RunID {
+		for _, match := range replicaAge.FindAllStringSubmatch(replies[0].Text, -1) {
+			age, _ := strconv.ParseInt(match[1], 10, 32)
+			over = min(over, max(0, now.Uptime-age+1))
+		}
+	}
+	return over, nil
+}
+
+func (s Promoted) record(over int64) []any {
+	return []any{"set", s.Key, fmt.Sprintf("%s %d", s.History, over)}
+}
+
+// refusedRecords has the uptimes that this process could not store, by run and history. Without it, each new Locker would wait for
+// a TTL, and the redsync adapter opens one after each rest. It grows by one entry with each such failover.
+var refusedRecords sync.Map
+
+// dated returns the promotion that was over at this uptime. refusal is why the server's record does not say so, or nil.
+func (s Promoted) dated(over int64, refusal error) Promotion {
+	if refusal != nil {
+		refusedRecords.Store(s.RunID+" "+s.History, over)
+	}
+	return Promotion{ID: s.History, Over: s.after(over), Unrecorded: refusal}
+}
+
+// knownOver returns the lowest uptime at which this process knows that the promotion was over.
+func (s Promoted) knownOver() int64 {
+	if earlier, ok := refusedRecords.Load(s.RunID + " " + s.History); ok {
+		return min(s.Uptime, earlier.(int64))
+	}
+	return s.Uptime
+}
+
+// after returns when the server's uptime has grown beyond this one, or will. The uptime grows with each full second of the time
+// of day. All Lockers must find the same instant, or instances that wait with the same tick would run it one after the other.
+func (s Promoted) after(uptime int64) clock.Instant {
+	return s.Heard.Add(-wire.Age(s.Uptime-uptime-1) - s.Fraction)
+}
