@@ -54,6 +54,9 @@ func (c *Child) forgetGroup() {
 
 // hasStraysInSession must be called after the group was found empty, or it would miss a process that is just leaving the group.
 func (c *Child) hasStraysInSession() bool {
+	if hasOrphanInSession() {
+		return true
+	}
 	for range sureLooks {
 		if len(inSession(mark{variable: c.mark, inSession: true})) > 0 {
 			return true

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -59,14 +60,20 @@ func (w *witness) dismiss() os.Signal {
 }
 
 // ignoresJobControl reports whether a process ignores TSTP and TTOU, as an interactive shell does. A key at its prompt only
-// drops a line. The result is false on systems without the /proc of Linux.
+// drops a line. The result is false unless Linux shows our pid namespace in /proc.
 func ignoresJobControl(pid int) bool {
 	const both = 1<<(syscall.SIGTSTP-1) | 1<<(syscall.SIGTTOU-1)
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	_, rest, _ := strings.Cut(string(status), "\nSigIgn:")
 	var ignored uint64
 	_, _ = fmt.Sscanf(rest, "%x", &ignored)
-	return ignored&both == both
+	return ignored&both == both && hasOwnProc()
+}
+
+// hasOwnProc reports whether /proc shows our pid namespace.
+func hasOwnProc() bool {
+	self, _ := os.Readlink("/proc/self")
+	return self == strconv.Itoa(os.Getpid())
 }
 
 // isTimeout reports whether the command has ended as timeout(1) does at its limit. With -s INT, that program signals its

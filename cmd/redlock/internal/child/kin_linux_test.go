@@ -7,8 +7,11 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 )
 
 const chainMark = "CHAIN=1"
@@ -107,24 +110,30 @@ func TestAStrangerWithTheJobsEnvironmentIsNeitherSignalledNorAwaited(t *testing.
 	require.False(t, slices.Contains(inSession(m), stranger[2]))
 }
 
-// A redlock that is being killed has closed its keeper's pipe, and may list no children any more.
+// A redlock that is being killed has closed its keeper's pipe, and may list no children any more. The worker has neither the
+// job's group nor its mark.
 func TestTheKeeperMissesNoProcessWhileRedlockIsDying(t *testing.T) {
 	for _, hasLooked := range []bool{true, false} {
-		chain := startChain(t)
-		var keeper target
-		keeper.adopter = os.Getpid()
-		keeper.learn("group", fmt.Sprint(chain[0]))
-		if hasLooked {
-			keeper.tree.note()
-		}
-		listed := listedChildren
-		replace(t, &listedChildren, func(int) ([]int, bool) { return nil, true })
-		if !hasLooked {
-			keeper.tree.doubtAdopter()
-		}
-		keeper.tree.note()
-		listedChildren = listed
-		require.Contains(t, keeper.tree.members, chain[2])
+		t.Run(fmt.Sprint("has looked: ", hasLooked), func(t *testing.T) {
+			job := exec.Command("/bin/sh", "-c", `setsid /bin/sh -c 'echo $$; exec /bin/sleep 100' & wait`)
+			out, err := job.StdoutPipe()
+			require.NoError(t, err)
+			keeper := target{adopter: os.Getpid()}
+			keeper.learn("group", fmt.Sprint(startGroup(t, job)))
+			var pid int
+			_, err = fmt.Fscan(out, &pid)
+			require.NoError(t, err)
+			worker, err := os.FindProcess(pid)
+			require.NoError(t, err)
+			t.Cleanup(func() { _ = worker.Kill() })
+			if hasLooked {
+				keeper.watch()
+			}
+
+			replace(t, &listedChildren, func(int) ([]int, bool) { return nil, true })
+			keeper.kill()
+			require.Eventually(t, func() bool { return isZombie(pid) }, roletest.Patience, time.Millisecond)
+		})
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -52,6 +53,10 @@ const execPatience = 200
 
 func isMarked(pid int, mark string) bool {
 	environment, err := environmentOf(pid)
+	if len(environment) == 0 && !os.IsPermission(err) {
+		pid = livingThread(pid)
+		environment, err = environmentOf(pid)
+	}
 	for range execPatience {
 		if err != nil || len(environment) > 0 || hasNoEnvironment(pid) {
 			break
@@ -60,6 +65,17 @@ func isMarked(pid int, mark string) bool {
 		environment, err = environmentOf(pid)
 	}
 	return bytes.Contains(append([]byte{0}, environment...), []byte("\x00"+mark+"\x00"))
+}
+
+// livingThread returns pid, unless the first thread of that process has ended. Then only its other threads show its environment.
+func livingThread(pid int) int {
+	if fields := statOf(pid); len(fields) > 0 && fields[0] == "Z" {
+		if threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid)); len(threads) > 1 {
+			other := slices.IndexFunc(threads, func(thread os.DirEntry) bool { return thread.Name() != strconv.Itoa(pid) })
+			pid, _ = strconv.Atoi(threads[other].Name())
+		}
+	}
+	return pid
 }
 
 // readers are reused, because a look may read the environment of every process. With a new buffer for each, the garbage
@@ -86,7 +102,11 @@ func hasNoEnvironment(pid int) bool {
 	if len(fields) <= environmentEnd || fields[memory] == "0" {
 		return true
 	}
-	return fields[codeStart] != "0" && fields[environmentStart] == fields[environmentEnd]
+	if fields[codeStart] == "0" { // as during an exec, but gVisor shows that for every process, even for us
+		own := statOf(os.Getpid())
+		return len(own) > codeStart && own[codeStart] == "0"
+	}
+	return fields[environmentStart] == fields[environmentEnd]
 }
 
 // isDead reports whether all processes of a group have ended, though some parents have not waited

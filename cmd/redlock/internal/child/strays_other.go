@@ -19,4 +19,6 @@ func (*descendants) signalOrphans(mark, syscall.Signal) {}
 
 func inSession(mark) []int { return nil }
 
+func hasOrphanInSession() bool { return false }
+
 func adoptOrphans() bool { return false }
