@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -86,6 +87,17 @@ func TestAKeyIsNotCalledFreeWhileASilentNodeMayHoldIt(t *testing.T) {
 	}
 	assert.Regexp(t, `job +unknown`, i.run(t, "status").out)
 	assert.Contains(t, i.run(t, "status", "--json", "job").out, `"held": null`)
+}
+
+func TestStatusRefusesOver1000KeysBeforeItAsksANode(t *testing.T) {
+	servers, i := embedded(t, 1)
+	args := []string{"status"}
+	for n := range 1001 {
+		args = append(args, fmt.Sprint("job", n))
+	}
+	servers[0].Close()
+	assert.Equal(t, cli.ExitUsage, i.run(t, args...).status)
+	assert.Equal(t, cli.ExitNoQuorum, i.run(t, args[:1+1000]...).status)
 }
 
 func TestKeysMayBeginWithADash(t *testing.T) {

@@ -70,16 +70,18 @@ func Parse(urls []string, nodeTimeout time.Duration) ([]Node, error) {
 	return nodes, checkDistinct(places, phrase.Node, false)
 }
 
+// mostAddresses limits a list of nodes, and the servers in the URL of one Sentinel set or Cluster.
+const mostAddresses = 99
+
 // CheckCount refuses a list without nodes, and one so long that it must be a mistake. Thousands of nodes would take hundreds
 // of megabytes, and no round would end in time.
 func CheckCount(nodes int) error {
-	const most = 99
 	switch {
 	case nodes == 0:
 		return errors.New("no nodes given; 1 or more are needed, best an odd number")
-	case nodes > most:
+	case nodes > mostAddresses:
 		return fmt.Errorf("%d nodes given, but the limit is %d; each lock goes to all of them, "+
-			"so give all clients the same 3 or 5 servers, or a Cluster as one node", nodes, most)
+			"so give all clients the same 3 or 5 servers, or a Cluster as one node", nodes, mostAddresses)
 	}
 	return nil
 }

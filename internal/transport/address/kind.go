@@ -91,7 +91,7 @@ func (k kind) severalHosts(raw string) error {
 	mayBeSecret := func(host string) bool {
 		return !plainHost.MatchString(host) || strings.Contains(host, ":") && !usualPort.MatchString(host)
 	}
-	if slices.ContainsFunc(hosts, mayBeSecret) {
+	if len(hosts) > mostAddresses || slices.ContainsFunc(hosts, mayBeSecret) {
 		hosts = []string{"host:port", "host2:port"}
 	}
 	var query []string
@@ -107,6 +107,24 @@ func (k kind) severalHosts(raw string) error {
 	}
 	return fmt.Errorf("a URL has only one host before its parameters; write %s%s://%s%s?%s, and keep any database and other parameters",
 		schemeFor(AsksForTLS(raw)), k, login, hosts[0], strings.Join(query, "&"))
+}
+
+// checkAddressCount refuses a URL with so many Sentinels or servers of a Cluster that asking them would not end in time.
+func (k kind) checkAddressCount(parameters []parameter) error {
+	addresses := 1 // the host
+	for _, p := range parameters {
+		if p.name == "addr" {
+			addresses++
+		}
+	}
+	if k == server || addresses <= mostAddresses {
+		return nil
+	}
+	cure := "list only the Sentinels that watch this primary, usually 3 or 5"
+	if k == cluster {
+		cure = "list a few servers of the Cluster, which tell the others"
+	}
+	return fmt.Errorf("the URL has %d addresses, but the limit is %d; %s", addresses, mostAddresses, cure)
 }
 
 func schemeFor(usesTLS bool) string {

@@ -46,6 +46,9 @@ func parse(raw string) (Node, error) {
 	if strayPassword.MatchString(u.Path) {
 		return Node{}, errors.New("the path seems to include a password; write " + k.login(u.Scheme))
 	}
+	if err := k.checkAddressCount(parameters); err != nil {
+		return Node{}, err
+	}
 	u.RawQuery, err = k.effectiveQuery(parameters, u.Scheme)
 	if err != nil {
 		return Node{}, err

@@ -126,6 +126,27 @@ func TestOver99NodesAreRefused(t *testing.T) {
 	require.ErrorContains(t, err, "99")
 }
 
+func TestOver99AddressesInOneURLAreRefused(t *testing.T) {
+	for _, url := range []string{"redis+sentinel://h:1?master_name=m", "redis+cluster://h:1?password=swordfish"} {
+		for port := 2; port <= 99; port++ {
+			url += fmt.Sprint("&addr=h:", port)
+		}
+		_, err := Parse([]string{url}, time.Second)
+		require.NoError(t, err)
+		for _, another := range []string{"&addr=h:100", "&%61ddr=h:100"} {
+			_, err = Parse([]string{url + another}, time.Second)
+			require.ErrorContains(t, err, "99")
+			require.NotContains(t, err.Error(), "swordfish")
+		}
+	}
+}
+
+func TestAnErrorDoesNotAdviseAURLWithTooManyAddresses(t *testing.T) {
+	_, err := Parse([]string{"redis+sentinel://" + strings.Repeat("h:26379,", 99) + "h:26379?master_name=m"}, time.Second)
+	require.Error(t, err)
+	require.Equal(t, 1, strings.Count(err.Error(), "addr="))
+}
+
 // In quadratic time, this list would outlast the timeout of go test.
 func TestAHugeListIsSplitInLinearTime(t *testing.T) {
 	const nodes = 2_000_000

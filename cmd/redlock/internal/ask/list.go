@@ -22,7 +22,7 @@ import (
 const (
 	maxExamined = 5_000_000     // keys under the prefix, on each node
 	maxFound    = 2 * maxListed // keys with a token, on each node
-	maxListed   = 1_000         // locks shown
+	maxListed   = 1_000         // locks shown, or keys named
 	scanStep    = 2_000
 )
 

@@ -39,8 +39,8 @@ func StatusCommand(a *cli.App) *cobra.Command {
 		Use:   "status [KEY…]",
 		Short: "Show who holds keys, and for how long",
 		Long: `Without a KEY it lists the locks under --prefix; locks of other programs are not listed. The list
-ends after 1,000 locks or five million keys, and says so. The command changes nothing. It spares
-small servers by looking at three named keys at a time, so many keys take long at a distance.
+ends after 1,000 locks or five million keys, and says so. The command changes nothing. It takes at
+most 1,000 keys, and spares small servers by looking at three at a time, which is slow at a distance.
 
 A key is held if a majority of the nodes has the same token. TTL is how long they will keep it
 without a renewal. A token begins with the name of its holder, if redlock wrote it. Nodes that
@@ -71,7 +71,13 @@ Exit status: 0, or 69 if too few nodes answered or the list ended before any loc
   PowerShell:  redlock status lock:jobprocessor lock:invoices
                (redlock status --json lock:jobprocessor | ConvertFrom-Json)[0].token`,
 		ValidArgsFunction: completeKeys(a),
-		Args:              cli.NeedKeys(0, 0),
+		Args: func(c *cobra.Command, keys []string) error {
+			if len(keys) > maxListed {
+				return cli.UsageError(c, fmt.Sprintf("%d keys given, but the limit is %d; "+
+					"ask for fewer at a time, or give no KEY to list the locks under --prefix", len(keys), maxListed))
+			}
+			return cli.NeedKeys(0, 0)(c, keys)
+		},
 		RunE: func(c *cobra.Command, keys []string) error {
 			if s.every < minWatch {
 				return cli.UsageError(c, fmt.Sprintf("--every %v is below %v", phrase.Duration(s.every), minWatch))
