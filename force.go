@@ -28,7 +28,8 @@ import (
 //
 // only is called with the token of each holder, and says whether to free it. It also gets values that this library has not
 // written, which may be data. If only is nil, each value is freed that expires and has the shape of this library's tokens:
-// text without spaces, a slash and 22 characters of base64url, as some URLs have too. Any other value stays and is reported as an error.
+// up to 1,000 bytes without spaces, a slash and 22 characters of base64url, as some URLs have too. Any other value stays and
+// is reported as an error.
 //
 // Errors: [ErrNoQuorum] if too few nodes answered within the [time limits], ctx's error, or [ErrClosed]. It is also an error
 // if a node cannot list all readers. Some holders may have been freed all the same, and you may call again. A node that
@@ -125,11 +126,8 @@ func (f *forcedRelease) choose(name string, readings []wire.Reading) {
 	}
 }
 
-// looksLikeOurs reports whether this library may have stored a value. Data can have the shape of a token too, as a link does.
-func looksLikeOurs(r wire.Reading) bool {
-	owner := wire.OwnerOf(r.Token)
-	return owner != "" && r.Left >= 0 && !strings.ContainsFunc(owner, wire.NotInOwner)
-}
+// looksLikeOurs reports whether a node has a lock of this library, which always expires.
+func looksLikeOurs(r wire.Reading) bool { return nodeset.IsToken(r.Token) && r.Left >= 0 }
 
 // free releases the chosen tokens, and returns how many of them were still there.
 func (f *forcedRelease) free(ctx context.Context) (freed int, _ error) {

@@ -43,7 +43,7 @@ type State struct {
 	Shared bool
 
 	// Readers are those that a quorum has, sorted by token. The list lacks readers beyond the 10,000 that
-	// expire last, and is empty if the nodes' user may not read it.
+	// expire last, and is empty if the nodes' user may not read it. The Err of such a node says so.
 	Readers []Reader
 
 	Nodes []NodeState // one per configured node, in their order
@@ -132,12 +132,17 @@ func (l *Locker) InspectPermits(ctx context.Context, key string, n int) ([]*Stat
 func (l *Locker) stateOf(key string, readings nodeset.Readings) *State {
 	holder := readings.OnQuorum(l.nodes.Quorum)
 	s := &State{
-		Key: key, Held: holder.Holds, Token: holder.Token, Owner: wire.OwnerOf(holder.Token),
+		Key: key, Held: holder.Holds, Token: holder.Token,
 		TTL: holder.Left, Fence: holder.Fence, Nodes: make([]NodeState, l.nodes.Len()),
-		Age: wire.AgeOf(holder.Token, l.cfg.wallClock()),
+	}
+	if nodeset.IsToken(holder.Token) {
+		s.Owner, s.Age = wire.OwnerOf(holder.Token), wire.AgeOf(holder.Token, l.cfg.wallClock())
 	}
 	for i, r := range readings.ByNode {
 		s.Nodes[i] = NodeState{Node: l.nodes.Node(i).Name, Token: r.Token, TTL: r.Left, Err: r.Err}
+		if len(r.Readers) == wire.MaxListedReaders {
+			s.Nodes[i].Err = fmt.Errorf("lists only the %s readers that expire last", keyname.Grouped(wire.MaxListedReaders))
+		}
 	}
 	if holder.Token == wire.Readers {
 		s.Shared, s.Readers = true, l.readersOf(readings)

@@ -12,7 +12,7 @@ import (
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
-const fill = `for i = 1, ARGV[1] do redis.call('SET', ARGV[2] .. i, ARGV[3]) end return 1`
+const fill = `for i = 1, ARGV[1] do redis.call('SET', ARGV[2] .. i, ARGV[3], 'EX', 3600) end return 1`
 
 func TestRealServersStatusFindsLocksAmongOtherKeys(t *testing.T) {
 	servers := redistest.FreshForTest(t, 1)

@@ -70,12 +70,12 @@ func TestReleaseByTokenLeavesTheLockOfAnother(t *testing.T) {
 func TestForceReleasesWhateverTheNodesHold(t *testing.T) {
 	servers, i := embedded(t, 5)
 	put(t, "job", token, time.Minute, servers[:3]...)
-	put(t, "job", "left over", 0, servers[3])
+	put(t, "job", "left over", time.Hour, servers[3])
 	got := i.run(t, "release", "job", "--force", "--yes")
 	assert.Equal(t, outcome{0, "released job, held with " + token + "\nreleased job, held with left over\n", ""}, got)
 	unlocked(t, "job", servers)
 
-	put(t, "job", "minority", 0, servers[1:3]...)
+	put(t, "job", "minority", time.Hour, servers[1:3]...)
 	got = i.run(t, "release", "job", "--force", "--yes")
 	assert.Equal(t, outcome{0, "released job, held with minority\n", ""}, got)
 	unlocked(t, "job", servers)

@@ -145,7 +145,7 @@ func TestStatusListsTheReaders(t *testing.T) {
 func TestManyReadersAreCountedInsteadOfNamed(t *testing.T) {
 	servers, i := embedded(t, 1)
 	putReaders(t, 23, servers[0])
-	assert.Regexp(t, `reader web19 .*\n  and 3 more; --json lists them all\n$`, i.patiently(t, "status db").out)
+	assert.Regexp(t, `reader web19 .*\n  and 3 more, which --json lists\n$`, i.patiently(t, "status db").out)
 	got := i.patiently(t, "acquire db --ttl 1m")
 	assert.Equal(t, cli.ExitHeld, got.status)
 	assert.Contains(t, got.err, `"db" is held by 23 readers (web00, web01, web02, web03, web04 and 18 more) for another`)

@@ -31,7 +31,7 @@ func TestStatusTellsHeldFreeAndForeignKeys(t *testing.T) {
 		`free +no +- +- +- +- +-`,
 		`split +no +- +- +- +- +-`,
 		`  ` + servers[0].Addr() + `: holds one for \d+\.\ds`,
-		`  ` + servers[1].Addr() + `: holds two for none`,
+		`  ` + servers[1].Addr() + `: holds two for none; that may be data, because it never expires`,
 		`list +no +- +- +- +- +-`,
 		`  ` + servers[2].Addr() + `: holds a list, not a lock`,
 	}
@@ -83,7 +83,7 @@ func TestAKeyIsNotCalledFreeWhileASilentNodeMayHoldIt(t *testing.T) {
 		got := i.run(t, strings.Fields(command)...)
 		assert.Equal(t, cli.ExitNoQuorum, got.status, command)
 		assert.Contains(t, got.err, text, command)
-		assert.NotContains(t, got.out, "data")
+		assert.NotRegexp(t, `(?m)^data |"data"`, got.out)
 	}
 	assert.Regexp(t, `job +unknown`, i.run(t, "status").out)
 	assert.Contains(t, i.run(t, "status", "--json", "job").out, `"held": null`)

@@ -5,11 +5,22 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
 )
+
+// MaxOwner is the longest owner, because scripts return only the first 1,024 bytes of a token.
+const MaxOwner = 1_000
+
+// IsToken reports whether this library may have stored a value. A text or a long blob that only ends like a token is not
+// one. A link can still have the whole shape.
+func IsToken(value string) bool {
+	owner := wire.OwnerOf(value)
+	return owner != "" && len(owner) <= MaxOwner && !strings.ContainsFunc(owner, wire.NotInOwner)
+}
 
 // Readings is what the nodes have said about one key.
 type Readings struct {

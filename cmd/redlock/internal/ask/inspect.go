@@ -8,6 +8,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -23,6 +24,11 @@ type view struct {
 
 func (v view) isFinished() bool {
 	return v.err == nil && v.state.Held && cli.IsFinished(v.state.Token, v.state.TTL)
+}
+
+// dataNodes returns the nodes whose value may be data.
+func (v view) dataNodes() []redlock.NodeState {
+	return slices.DeleteFunc(slices.Clone(v.state.Nodes), func(n redlock.NodeState) bool { return cli.WhyData(v.state.Key, n) == "" })
 }
 
 // permits are the views of one key in ascending order. There is at least one.
@@ -102,7 +108,7 @@ func silentIn(state *redlock.State) []error {
 // tokenEnd is the length of "/random", which follows the owner in the tokens of this library.
 const tokenEnd = 23
 
-func isOurs(value string) bool {
+func endsLikeAToken(value string) bool {
 	at := len(value) - tokenEnd
 	return at >= 0 && value[at] == '/' && wire.IsRandomPart(value[at+1:])
 }
@@ -112,5 +118,5 @@ func isForeign(v view) bool {
 	if v.err == nil {
 		return v.state.Owner == ""
 	}
-	return slices.ContainsFunc(v.state.Nodes, func(n redlock.NodeState) bool { return n.TTL != 0 && !isOurs(n.Token) })
+	return slices.ContainsFunc(v.state.Nodes, func(n redlock.NodeState) bool { return n.TTL != 0 && !nodeset.IsToken(n.Token) })
 }

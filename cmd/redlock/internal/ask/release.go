@@ -38,14 +38,18 @@ func ReleaseCommand(a *cli.App) *cobra.Command {
 		Long: `With --token, the lock is released if this token holds it. With --force, the key is released
 whoever holds it, also on nodes that disagree. The holder may still be at work: it notices the
 loss only at its next renewal, and until then somebody else may work too. --force asks for
-confirmation; where nobody can answer, add --yes. It also frees the locks of other libraries, and
-cannot tell those from data, so it deletes any string that is stored under KEY.
+confirmation; where nobody can answer, add --yes.
+
+--force also frees the locks of other libraries. It releases nothing if a value on any node may be
+data: one that never expires, or that is not redlock's token and has a double quote or over 128
+bytes. If such a value is a lock, give it with --token. Other short strings pass for locks.
 
 If the key has several holders (--holders) or readers (--shared), --token releases one of them and
 --force all of them.
 
-Exit status: 0 if the lock was released; 1 if the key or this token does not hold a lock, or if
-you said no; 69 if too few nodes answered. In that case the lock may be gone on some nodes.`,
+Exit status: 0 if the lock was released; 1 if the key or this token does not hold a lock, if
+it may be data, or if you said no; 69 if too few nodes answered. In that case the lock may be gone
+on some nodes.`,
 		Example: `  sh:          redlock release lock:jobprocessor --token "$REDLOCK_TOKEN"
                redlock release lock:jobprocessor --force
   PowerShell:  redlock release lock:jobprocessor --token $lock.token
@@ -74,15 +78,7 @@ you said no; 69 if too few nodes answered. In that case the lock may be gone on 
 
 func (r *release) execute(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
 	if !r.force {
-		ttl := max(minReleaseTTL, 2*s.NodeTimeout) // the library takes none below the node timeout,
-		if s.MaxTTL != 0 {                         // and none above the longest
-			ttl = min(ttl, s.MaxTTL)
-		}
-		lock, err := resume(ctx, s, l, r.key, r.token, ttl)
-		if err == nil {
-			err = lock.Release(ctx)
-		}
-		return r.report(holding{token: r.token}, err)
+		return r.releaseToken(ctx, s, l)
 	}
 	found, err := findPermits(ctx, s, l, r.key)
 	switch {
@@ -90,21 +86,61 @@ func (r *release) execute(ctx context.Context, s cli.Settings, l *redlock.Locker
 		return err
 	case errors.Is(found.err(), redlock.ErrNoQuorum):
 		return found.err()
-	case !slices.ContainsFunc(found, func(v view) bool { return holdings(v.state) != nil }):
+	}
+	var holders []holding
+	for _, v := range found {
+		holders = append(holders, holdings(v.state)...)
+	}
+	if holders == nil {
 		return r.nothing(found[0].state)
+	}
+	if err := r.refuseData(found); err != nil {
+		return err
 	}
 	if err := r.confirm(ctx, found); err != nil {
 		return err
 	}
-	return r.releaseConfirmed(ctx, l, found)
+	return r.releaseConfirmed(ctx, l, holders)
+}
+
+// releaseToken releases r.token if it holds the lock. A value that may be data is released even on a minority of the nodes,
+// because --force refuses it. Such a value is never resumed, since a Resume that fails may still give it an expiry.
+func (r *release) releaseToken(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
+	found, _ := findPermits(ctx, s, l, r.key) // if the nodes or the key are at fault, resume says so
+	for _, v := range found {
+		if slices.ContainsFunc(v.dataNodes(), func(n redlock.NodeState) bool { return n.Token == r.token }) {
+			isOther := func(h holding) bool { return h.token != r.token }
+			return r.releaseConfirmed(ctx, l, slices.DeleteFunc(holdings(v.state), isOther))
+		}
+	}
+	ttl := max(minReleaseTTL, 2*s.NodeTimeout) // the library takes none below the node timeout,
+	if s.MaxTTL != 0 {                         // and none above the longest
+		ttl = min(ttl, s.MaxTTL)
+	}
+	lock, err := resume(ctx, s, l, r.key, r.token, ttl)
+	switch {
+	case err == nil:
+		err = lock.Release(ctx)
+	case errors.Is(err, redlock.ErrLost) && strings.HasSuffix(r.token, cli.Ellipsis):
+		return cli.Exit(cli.ExitNo, errors.New("this token seems to be shortened; redlock status --json shows all of it"))
+	}
+	return r.report(holding{token: r.token}, err)
+}
+
+// refuseData returns an error if the value of any permit on any node may be data.
+func (r *release) refuseData(found permits) error {
+	for _, v := range found {
+		if data := v.dataNodes(); len(data) > 0 {
+			return cli.Exit(cli.ExitNo, fmt.Errorf("nothing was released: the value of %q on %s may be data, because %s; "+
+				"to free a lock there, give --token with the value that redlock status --json shows",
+				r.key, data[0].Node, cli.WhyData(r.key, data[0])))
+		}
+	}
+	return nil
 }
 
 // releaseConfirmed releases the holders that were found. If one has gone meanwhile, it releases the others.
-func (r *release) releaseConfirmed(ctx context.Context, l *redlock.Locker, found permits) error {
-	var confirmed []holding
-	for _, v := range found {
-		confirmed = append(confirmed, holdings(v.state)...)
-	}
+func (r *release) releaseConfirmed(ctx context.Context, l *redlock.Locker, confirmed []holding) error {
 	released := make(map[string]bool)
 	only := func(token string) bool {
 		released[token] = slices.ContainsFunc(confirmed, func(h holding) bool { return h.token == token })
@@ -129,15 +165,15 @@ func (r *release) releaseConfirmed(ctx context.Context, l *redlock.Locker, found
 
 // holding is a token and its nodes, by position.
 type holding struct {
-	token   string
-	nodes   []int
-	readers []redlock.Reader // if the token is their marker
+	token string
+	nodes []int
+	state *redlock.State // has the readers, if the token is their marker
 }
 
 // String describes the holder, as in "held with TOKEN".
 func (h holding) String() string {
 	if h.token == wire.Readers {
-		return "by " + cli.NameReaders(h.readers)
+		return "by " + cli.NameReaders(h.state)
 	}
 	return "with " + cli.Printable(h.token)
 }
@@ -150,7 +186,7 @@ func holdings(state *redlock.State) (found []holding) {
 		}
 		at := slices.IndexFunc(found, func(h holding) bool { return h.token == n.Token })
 		if at < 0 {
-			found = append(found, holding{token: n.Token, readers: state.Readers})
+			found = append(found, holding{token: n.Token, state: state})
 			at = len(found) - 1
 		}
 		found[at].nodes = append(found[at].nodes, i)
@@ -170,7 +206,7 @@ func (r *release) report(h holding, err error) error {
 	switch {
 	case wire.IsReader(h.token):
 		what = "one reader of " + what
-	case wire.IsReleased(h.token):
+	case cli.IsFinished(h.token, 0):
 		state = "ended and kept"
 	}
 	_, err = fmt.Fprintf(r.app.Out, "released %s, %s %s\n", what, state, h)

@@ -135,7 +135,7 @@ func (s *scanner) keepLocks(names []string, values valueFunc) error {
 		if err != nil {
 			return err
 		}
-		if !isOurs(value) {
+		if !endsLikeAToken(value) {
 			continue
 		}
 		stored, permit := wire.SplitPermit(wire.WithoutSlot(names[i]))

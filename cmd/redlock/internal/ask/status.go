@@ -40,7 +40,8 @@ func StatusCommand(a *cli.App) *cobra.Command {
 		Short: "Show who holds keys, and for how long",
 		Long: `Without a KEY it lists the locks under --prefix; locks of other programs are not listed. The list
 ends after 1,000 locks or five million keys, and says so. The command changes nothing. It takes at
-most 1,000 keys, and spares small servers by looking at three at a time, which is slow at a distance.
+most 1,000 keys. It spares small servers by looking at three of them at a time, so many keys take
+long at a distance.
 
 A key is held if a majority of the nodes has the same token. TTL is how long they will keep it
 without a renewal. A token begins with the name of its holder, if redlock wrote it. Nodes that
@@ -53,15 +54,20 @@ A job that has ended within its --min-hold shows as "ended, kept until" a local 
 has succeeded or failed. With --json it has "finished" and "kept_until", and "held" is still true,
 because the key is not free.
 
+A value that release --force refuses shows as "may be data". With --json the key has "may_be_data",
+and "held" is still true if a majority has that value.
+
 A key with several holders (--holders) has a line for each, with its number under PERMIT. With
 --json, "holders" lists them all, and the other fields describe the one with the longest TTL.
 
 The readers of a key (--shared) are listed below it, and its TTL is the longest of theirs. With
---json, "shared" is true and "readers" lists them. They count as one holder, with number 0.
+--json, "shared" is true and "readers" lists them. They count as one holder, with number 0. If a
+node cannot list them all, as beyond 10,000, "readers_incomplete" is true.
 
 Clients that wait for a key are counted below it, and under "waiting" with --json. That is null if
 the user may not read {KEY}:redlock-waiters with ZRANGE. Several callers in one process may count
 as one. A client that has crashed, or that has got the key and now holds it, counts for up to 30s.
+The count ends at 10,000, and then has "incomplete".
 
 Exit status: 0, or 69 if too few nodes answered or the list ended before any lock was found.`,
 		Example: `  sh:          redlock status lock:jobprocessor lock:invoices

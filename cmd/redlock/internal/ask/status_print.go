@@ -42,7 +42,7 @@ func writeViews(w io.Writer, views []view, allNodes bool) error {
 		out.WriteString(v.waitersText())
 		for _, n := range v.state.Nodes {
 			if allNodes || v.differs(n) {
-				fmt.Fprintf(&out, "  %s: %s\n", n.Node, nodeText(n))
+				fmt.Fprintf(&out, "  %s: %s\n", n.Node, nodeText(v.state.Key, n))
 			}
 		}
 	}
@@ -63,7 +63,7 @@ func readersText(readers []redlock.Reader) string {
 		fmt.Fprintf(&b, "  reader %s for %s, token %s\n", cli.Printable(r.Owner), times, cli.Printable(r.Token))
 	}
 	if len(readers) > maxReaders {
-		fmt.Fprintf(&b, "  and %d more; --json lists them all\n", len(readers)-maxReaders)
+		fmt.Fprintf(&b, "  and %d more, which --json lists\n", len(readers)-maxReaders)
 	}
 	return b.String()
 }
@@ -87,7 +87,7 @@ func (v view) row() string {
 
 func (v view) token() string {
 	if v.state.Shared {
-		return "(" + cli.CountReaders(v.state.Readers) + ")"
+		return "(" + cli.CountReaders(v.state) + ")"
 	}
 	return cli.Printable(v.state.Token)
 }
@@ -96,6 +96,8 @@ func (v view) held() string {
 	switch {
 	case v.err != nil:
 		return "unknown"
+	case len(v.dataNodes()) > len(v.state.Nodes)/2:
+		return "may be data"
 	case v.isFinished():
 		return cli.Ended(v.state.TTL)
 	case v.state.Held:
@@ -118,15 +120,17 @@ func ageText(age time.Duration) string { return age.Truncate(time.Second).String
 
 // differs reports whether a node has something else to say than the key as a whole.
 func (v view) differs(n redlock.NodeState) bool {
-	return n.Err != nil || n.Token != v.state.Token
+	return n.Err != nil || n.Token != v.state.Token || cli.WhyData(v.state.Key, n) != ""
 }
 
-func nodeText(n redlock.NodeState) string {
-	switch {
+func nodeText(key string, n redlock.NodeState) string {
+	switch why := cli.WhyData(key, n); {
 	case n.Err != nil:
 		return cli.PrintableLine(n.Err.Error())
 	case n.Token == "" && n.TTL == 0:
 		return "does not have it"
+	case why != "":
+		return fmt.Sprintf("holds %s for %s; that may be data, because %s", cli.Printable(n.Token), ttlText(n.TTL), why)
 	case n.Token == wire.Readers:
 		return "has readers for " + ttlText(n.TTL)
 	case cli.IsFinished(n.Token, n.TTL):
@@ -157,11 +161,15 @@ type keyJSON struct {
 	Nodes  []nodeJSON `json:"nodes"`
 	Error  string     `json:"error,omitempty"`
 
+	MayBeData bool `json:"may_be_data"` // on any node, and for any permit
+
 	Holders []holderJSON `json:"holders"`
 	finishedJSON
 
 	Shared  bool         `json:"shared"` // readers hold the key; among Holders they are permit 0
 	Readers []readerJSON `json:"readers"`
+
+	ReadersIncomplete bool `json:"readers_incomplete,omitempty"`
 
 	Waiting *waiters `json:"waiting"` // null: the nodes do not tell
 }
@@ -211,6 +219,8 @@ func (s *status) documents(views []permits) []keyJSON {
 		state := v.state
 		k := keyJSON{Key: state.Key, Token: state.Token, Owner: state.Owner, Fence: state.Fence, Holders: holdersJSON(p)}
 		k.Shared, k.Readers = p[0].state.Shared, readersJSON(p[0].state.Readers)
+		k.ReadersIncomplete = cli.MayLackReaders(p[0].state)
+		k.MayBeData = slices.ContainsFunc(p, func(v view) bool { return len(v.dataNodes()) > 0 })
 		k.Quorum, k.Time = len(s.settings.Nodes)/2+1, now
 		k.Waiting = p[0].waiting
 		if v.err != nil {

@@ -19,6 +19,8 @@ const maxWaiters = 10_000
 type waiters struct {
 	Writers int `json:"writers"`
 	Readers int `json:"readers"`
+
+	Incomplete bool `json:"incomplete,omitempty"` // the list is longer than maxWaiters
 }
 
 // addWaiters fills in who waits for each key, if a majority of the nodes tells. It asks all that have
@@ -34,7 +36,7 @@ func addWaiters(ctx context.Context, s cli.Settings, l *redlock.Locker, views []
 		if nodes.Node(node).IsCluster() {
 			name = wire.ColocatedName(key, name)
 		}
-		return []any{"zrange", name, 0, maxWaiters - 1}
+		return []any{"zrange", name, 0, maxWaiters} // one more tells whether the list goes on
 	}
 	lists, _ := nodeset.Ask(ctx, nodes, silentIn(views[0][0].state), len(views), command, countWaiters) // the caller checks ctx
 	for i, list := range lists {
@@ -44,13 +46,15 @@ func addWaiters(ctx context.Context, s cli.Settings, l *redlock.Locker, views []
 		most := new(waiters)
 		for _, w := range list.Values {
 			most.Writers, most.Readers = max(most.Writers, w.Writers), max(most.Readers, w.Readers)
+			most.Incomplete = most.Incomplete || w.Incomplete
 		}
 		views[i][0].waiting = most
 	}
 }
 
 func countWaiters(list wire.Value, err error) (w waiters, _ error) {
-	for _, entry := range list.List {
+	w.Incomplete = len(list.List) > maxWaiters
+	for _, entry := range list.List[:min(len(list.List), maxWaiters)] {
 		if isReaderEntry(entry.Text) {
 			w.Readers++
 		} else {
@@ -69,11 +73,15 @@ func isReaderEntry(entry string) bool {
 // waitersText is the line about the waiters, or "". It speaks of writers only if there are readers.
 func (v view) waitersText() string {
 	w := v.waiting
-	switch {
-	case w == nil || *w == waiters{}:
+	if w == nil || *w == (waiters{}) {
 		return ""
-	case w.Readers == 0 && !v.state.Shared:
-		return "  waiting: " + cli.Counted(w.Writers, "client") + "\n"
+	}
+	start := "  waiting: "
+	if w.Incomplete {
+		start += "at least "
+	}
+	if w.Readers == 0 && !v.state.Shared {
+		return start + cli.Counted(w.Writers, "client") + "\n"
 	}
 	kinds := []string{cli.Counted(w.Writers, "writer"), cli.Counted(w.Readers, "reader")}
 	isNone := func(kind string) bool { return strings.HasPrefix(kind, "0 ") }
@@ -81,5 +89,5 @@ func (v view) waitersText() string {
 	if w.Writers > 0 && v.state.Shared {
 		text += ", so new readers are kept out"
 	}
-	return "  waiting: " + text + "\n"
+	return start + text + "\n"
 }

@@ -81,7 +81,7 @@ func nameHolder(found [][]*redlock.State, reader Shared, refusal error) error {
 func Blocked(s *redlock.State) (err error) {
 	usable := len(s.Nodes)
 	for _, n := range s.Nodes {
-		if n.Err != nil && n.TTL != 0 {
+		if n.Err != nil && n.TTL != 0 && n.Token == "" { // beside a token, the error is about the fence or the readers
 			usable--
 			err = fmt.Errorf("%q cannot be locked: %s %w; it %w", s.Key, n.Node, n.Err, phrase.MayBeData)
 		}

@@ -8,13 +8,16 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // IsFinished reports whether a stored token belongs to a job that has ended, and whose minimum hold
 // keeps the key for ttl.
-func IsFinished(token string, ttl time.Duration) bool { return wire.IsReleased(token) && ttl >= 0 }
+func IsFinished(token string, ttl time.Duration) bool {
+	return nodeset.IsToken(token) && wire.IsReleased(token) && ttl >= 0
+}
 
 // Ended describes a job whose key is kept for rest. The nodes do not know whether it has succeeded.
 func Ended(rest time.Duration) string { return "ended, " + keptUntil(rest) }
@@ -127,7 +130,7 @@ func owners(held []*redlock.State) string {
 	return firstNames(held, func(s *redlock.State) string {
 		switch {
 		case s.Shared:
-			return NameReaders(s.Readers)
+			return NameReaders(s)
 		case s.Owner == "":
 			return "another program, token " + Printable(s.Token)
 		}

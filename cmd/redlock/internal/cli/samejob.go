@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -40,14 +41,13 @@ func isOneJob(found [][]*redlock.State) bool {
 func runOn(s *redlock.State) string {
 	nodes := make(map[string]int)
 	for _, n := range s.Nodes {
-		owner := wire.OwnerOf(n.Token)
-		isExclusiveLock := owner != "" && n.Token != wire.Readers && n.TTL >= 0
+		isExclusiveLock := nodeset.IsToken(n.Token) && n.Token != wire.Readers && n.TTL >= 0
 		if !isExclusiveLock {
 			continue
 		}
 		run := n.Token
 		if !wire.IsReleased(run) {
-			run = wire.Released(owner, run)
+			run = wire.Released(wire.OwnerOf(run), run)
 		}
 		nodes[run]++
 		if nodes[run] > len(s.Nodes)/2 {

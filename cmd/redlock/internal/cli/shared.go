@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -48,10 +49,7 @@ const WritersTurn = "it is a writer's turn"
 func IsOpenToReaders(s *redlock.State) bool {
 	open := 0
 	for _, n := range s.Nodes {
-		if n.Err != nil {
-			continue
-		}
-		isFree := n.Token == "" && n.TTL == 0
+		isFree := n.Err == nil && n.Token == "" && n.TTL == 0
 		if isFree || n.Token == wire.Readers {
 			open++
 		}
@@ -59,19 +57,27 @@ func IsOpenToReaders(s *redlock.State) bool {
 	return open > len(s.Nodes)/2
 }
 
-// CountReaders returns a phrase like "2 readers", or just "readers" if they are unknown.
-func CountReaders(readers []redlock.Reader) string {
-	if len(readers) == 0 {
+// MayLackReaders reports whether a node has not listed all its readers.
+func MayLackReaders(s *redlock.State) bool {
+	return slices.ContainsFunc(s.Nodes, func(n redlock.NodeState) bool { return n.Token == wire.Readers && n.Err != nil })
+}
+
+// CountReaders returns a phrase like "2 readers" or "at least 2 readers", or just "readers" if they are unknown.
+func CountReaders(s *redlock.State) string {
+	switch {
+	case len(s.Readers) == 0:
 		return "readers"
+	case MayLackReaders(s):
+		return "at least " + Counted(len(s.Readers), "reader")
 	}
-	return Counted(len(readers), "reader")
+	return Counted(len(s.Readers), "reader")
 }
 
 // NameReaders is [CountReaders] with the first of their owners: "2 readers (web1:4711, web2:4712)".
-func NameReaders(readers []redlock.Reader) string {
-	if len(readers) == 0 {
-		return CountReaders(readers)
+func NameReaders(s *redlock.State) string {
+	if len(s.Readers) == 0 {
+		return CountReaders(s)
 	}
-	names := firstNames(readers, func(r redlock.Reader) string { return Printable(r.Owner) })
-	return fmt.Sprintf("%s (%s)", CountReaders(readers), names)
+	names := firstNames(s.Readers, func(r redlock.Reader) string { return Printable(r.Owner) })
+	return fmt.Sprintf("%s (%s)", CountReaders(s), names)
 }
