@@ -127,7 +127,7 @@ func TestOver99NodesAreRefused(t *testing.T) {
 }
 
 func TestOver99AddressesInOneURLAreRefused(t *testing.T) {
-	for _, url := range []string{"redis+sentinel://h:1?master_name=m", "redis+cluster://h:1?password=swordfish"} {
+	for _, url := range []string{"redis+sentinel://h:1?master_name=m", "redis+cluster://u:swordfish@h:1?client_name=c"} {
 		for port := 2; port <= 99; port++ {
 			url += fmt.Sprint("&addr=h:", port)
 		}
