@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -30,7 +31,7 @@ func TestStatusTellsHeldFreeAndForeignKeys(t *testing.T) {
 		`free +no +- +- +- +- +-`,
 		`split +no +- +- +- +- +-`,
 		`  ` + servers[0].Addr() + `: holds one for \d+\.\ds`,
-		`  ` + servers[1].Addr() + `: holds two for none`,
+		`  ` + servers[1].Addr() + `: holds two for none; that may be data, because it never expires`,
 		`list +no +- +- +- +- +-`,
 		`  ` + servers[2].Addr() + `: holds a list, not a lock`,
 	}
@@ -82,10 +83,21 @@ func TestAKeyIsNotCalledFreeWhileASilentNodeMayHoldIt(t *testing.T) {
 		got := i.run(t, strings.Fields(command)...)
 		assert.Equal(t, cli.ExitNoQuorum, got.status, command)
 		assert.Contains(t, got.err, text, command)
-		assert.NotContains(t, got.out, "data")
+		assert.NotRegexp(t, `(?m)^data |"data"`, got.out)
 	}
 	assert.Regexp(t, `job +unknown`, i.run(t, "status").out)
 	assert.Contains(t, i.run(t, "status", "--json", "job").out, `"held": null`)
+}
+
+func TestStatusRefusesOver1000KeysBeforeItAsksANode(t *testing.T) {
+	servers, i := embedded(t, 1)
+	args := []string{"status"}
+	for n := range 1001 {
+		args = append(args, fmt.Sprint("job", n))
+	}
+	servers[0].Close()
+	assert.Equal(t, cli.ExitUsage, i.run(t, args...).status)
+	assert.Equal(t, cli.ExitNoQuorum, i.run(t, args[:1+1000]...).status)
 }
 
 func TestKeysMayBeginWithADash(t *testing.T) {
