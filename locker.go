@@ -54,8 +54,9 @@ type Locker struct {
 // WithTLS sets client certificates and roots. Open does not wait for connections. A node that is down
 // is retried in the background and is not an error, so call [Locker.Ping] to test the connection.
 //
-// Open fails if there are no URLs or over 99, if a URL or an option is invalid, or if two URLs lead to the
-// same address. It also refuses host:port beside a URL with TLS; write redis:// if that mix is intended.
+// Open fails if there are no URLs or over 99, if a URL has over 99 addresses, if a URL or an option is invalid,
+// or if two URLs lead to the same address. It also refuses host:port beside a URL with TLS; write redis:// if
+// that mix is intended.
 // Errors show no more of a URL than host, port, master_name and the name of a faulty parameter.
 // Close the Locker to free its connections and goroutines.
 //

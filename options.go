@@ -319,13 +319,10 @@ func outside(setting *phrase.Phrase, value time.Duration, least string, most tim
 	return phrase.Invalid{Setting: setting, Why: fmt.Errorf("%v is outside %s … %s", phrase.Duration(value), least, limitInWords(most))}
 }
 
-// maxOwner is the longest owner, because scripts return only the first 1,024 bytes of a token.
-const maxOwner = 1_000
-
 func checkOwner(option *phrase.Phrase, owner string) error {
-	if owner == "" || len(owner) > maxOwner || strings.ContainsFunc(owner, wire.NotInOwner) {
+	if owner == "" || len(owner) > nodeset.MaxOwner || strings.ContainsFunc(owner, wire.NotInOwner) {
 		return fmt.Errorf("redlock: %v: %s must be non-empty, without spaces and control characters, "+
-			"and of %s bytes at most", option, keyname.Quote(owner), keyname.Grouped(maxOwner))
+			"and of %s bytes at most", option, keyname.Quote(owner), keyname.Grouped(nodeset.MaxOwner))
 	}
 	return nil
 }

@@ -61,9 +61,9 @@ func (k *Lock) Detach() string {
 // know. If the end of ctx or Close ended the call, the error also wraps ctx's error or ErrClosed.
 // After ErrNoQuorum the lock may still be held, and you may call Resume again. A failed call deletes
 // no key and shortens no TTL, and puts the former token back as soon as the nodes answer, but the
-// key may live for ttl from now on. Without an error the lock was taken over, but it may have ended
-// already, for example by Close: its Err tells. If ctx or the nodes failed before the key had its
-// new TTL, it keeps a longer one until the next renewal or release.
+// key may live for ttl from now on, even one that had no expiry. Without an error the lock was taken
+// over, but it may have ended already, for example by Close: its Err tells. If ctx or the nodes failed
+// before the key had its new TTL, it keeps a longer one until the next renewal or release.
 //
 // Renew the new handle with one TTL throughout. If a renewal with a short TTL times out, it may still arrive, so later
 // renewals cannot extend the validity by more than that TTL.
