@@ -336,7 +336,7 @@ var findingCases = map[string][]findingCase{
 		{name: "dropped", spoil: replayed(dropped + "redis_version:7.0.0"), want: []string{"warning default-user-rights 0"}},
 		{name: "dropped by Valkey", spoil: replayed(dropped + "redis_version:7.2.4\nvalkey_version:9.1.0"), want: []string{"warning default-user-rights 0"}},
 		{name: "an older Redis", spoil: replayed(dropped + "redis_version:6.2.6")},
-		{name: "a newer Redis", spoil: replayed(dropped + "redis_version:8.6.0")},
+		{name: "a newer Redis", spoil: replayed(dropped + "redis_version:8.4.4")},
 		{name: "no file", spoil: replayed("aof_enabled:0\nunexpected_error_replies:2\nerrorstat_NOPERM:count=2\nredis_version:7.0.0")},
 		{name: "only a client was refused", spoil: replayed("aof_enabled:1\nunexpected_error_replies:0\nerrorstat_NOPERM:count=2\nredis_version:7.0.0")},
 		{name: "another error", spoil: replayed("aof_enabled:1\nunexpected_error_replies:2\nredis_version:7.0.0")},

@@ -1,14 +1,20 @@
 package check
 
+import "slices"
+
 // A script that writes more than once is stored in the append-only file as a transaction. At a start, some versions run
 // those transactions with the rights of the user default, and drop the writes that this user may not make.
 
+// valkeyMends are the first releases without that fault, one for each line of releases. Valkey 7 has none.
+var valkeyMends = [][]int{{8, 0, 11}, {8, 1, 10}, {9, 0, 6}, {9, 1, 2}}
+
 // replaysAsDefault reports whether a server of these versions may do so. valkey is "" for other products.
 func replaysAsDefault(redis, valkey string) bool {
-	if valkey != "" {
-		return isBelow(valkey, []int{9, 2, 0})
+	if valkey == "" {
+		return isBelow(redis, []int{8, 4, 4}) && !isBelow(redis, []int{7})
 	}
-	return isBelow(redis, []int{8, 6, 0}) && !isBelow(redis, []int{7, 0, 0})
+	precedes := func(mend []int) bool { return isBelow(valkey, mend) && !isBelow(valkey, mend[:2]) }
+	return isBelow(valkey, []int{8}) || slices.ContainsFunc(valkeyMends, precedes)
 }
 
 // mayDryRun finds out whether our user may call ACL DRYRUN. Most may not, and a refused call would appear in the ACL LOG.
