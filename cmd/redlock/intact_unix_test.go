@@ -4,6 +4,7 @@ package main
 
 import (
 	"net"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -80,21 +81,56 @@ func TestTheManualsLineForTestsDeclaresItsServer(t *testing.T) {
 	require.Equal(t, outcome{}, runRedlock(t, server.URL(), "exit", job...))
 }
 
-func TestTheManualsLineForAFirstDeployDeclaresAllNodes(t *testing.T) {
+func TestTheManualsLineForAFirstDeployDeclaresEachKindOfNode(t *testing.T) {
 	t.Parallel()
-	need.Program(t, "awk")
+	need.Program(t, "sed")
 	lines := regexp.MustCompile(`(?m)^redlock intact \$\(.*$`).FindAllString(readPage(t, "docs/safety.md"), -1)
 	require.Len(t, lines, 1)
-	servers := redistest.FreshForTest(t, 2)
-	nodes := servers[0].URL() + "," + servers[1].URL()
-	job := []string{"run", "job", "--ttl", "10m", "--", roletest.Program(), "0"}
-	offeredLine(t, runRedlock(t, nodes, "exit", job...))
+	fresh := func(n int, suffix string) func(*testing.T) string {
+		return func(t *testing.T) string {
+			return strings.Join(redistest.URLs(redistest.FreshForTest(t, n)), suffix+",") + suffix
+		}
+	}
+	for name, c := range map[string]struct {
+		start  func(*testing.T) (nodes string)
+		prefix string
+	}{
+		"one server":     {start: fresh(1, "")},
+		"two servers":    {start: fresh(2, "")}, // a quorum needs both
+		"a database":     {start: fresh(1, "/3")},
+		"a prefix":       {start: fresh(1, ""), prefix: "app: "},
+		"a Unix socket":  {start: startOnSocket},
+		"a Sentinel URL": {start: func(t *testing.T) string { return redistest.SentinelSetForTest(t).URL() }},
+		"a Cluster URL":  {start: func(t *testing.T) string { return redistest.ShardedClusterForTest(t, 2).URL() }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			nodes, line := c.start(t), lines[0]
+			acquire := []string{"acquire", "job", "--ttl", "1h"} // even a server that looks old is younger
+			if c.prefix != "" {
+				line = strings.ReplaceAll(line, "redlock intact", "redlock intact --prefix '"+c.prefix+"'")
+				acquire = append(acquire, "--prefix", c.prefix)
+			}
+			offeredLine(t, runRedlock(t, nodes, "", acquire...))
 
-	dir := t.TempDir()
-	require.NoError(t, os.Symlink(roletest.Program(), filepath.Join(dir, "redlock")))
-	pasted := exec.CommandContext(t.Context(), "sh", "-c", lines[0])
-	pasted.Env = append(redlockCommand(nodes, "").Env, "PATH="+dir+":"+os.Getenv("PATH"))
-	output, err := pasted.CombinedOutput()
-	require.NoError(t, err, "%s", output)
-	require.Equal(t, outcome{}, runRedlock(t, nodes, "exit", job...))
+			dir := t.TempDir()
+			require.NoError(t, os.Symlink(roletest.Program(), filepath.Join(dir, "redlock")))
+			pasted := exec.CommandContext(t.Context(), "sh", "-c", line)
+			pasted.Env = append(redlockCommand(nodes, "").Env, "PATH="+dir+":"+os.Getenv("PATH"))
+			output, err := pasted.CombinedOutput()
+			require.NoError(t, err, "%s", output)
+			got := runRedlock(t, nodes, "", acquire...)
+			require.Zero(t, got.status, got.err)
+		})
+	}
+}
+
+// startOnSocket starts a fresh server, and returns the URL of its socket, whose path has a blank.
+func startOnSocket(t *testing.T) string {
+	dir, err := os.MkdirTemp("", "a b") // the name of t.TempDir can be too long for a socket
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	socket := url.URL{Scheme: "unix", Path: filepath.Join(dir, "redis.sock")}
+	redistest.FreshForTest(t, 1, "--unixsocket", socket.Path)
+	return socket.String()
 }
