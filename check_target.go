@@ -1,11 +1,13 @@
 package redlock
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/redlock-go/redlock/check"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/transport/node"
@@ -79,14 +81,11 @@ func (t checkTarget) Owe(key, token string, ttl time.Duration) {
 
 func (t checkTarget) Suspicions() check.Suspicions {
 	now, id := t.set.Now(), t.node.Identity()
-	s := check.Suspicions{Restarted: -1, RanAhead: -1, Silent: id.Silent && id.Runs > 0, SentinelWait: t.node.SentinelWait}
-	s.LastGate = t.node.LastGate
+	s := check.Suspicions{Restarted: -1, RanAhead: -1, LastGate: t.node.LastGate, SentinelWait: t.node.SentinelWait}
 	if why := t.node.Unguarded(); why != nil {
 		s.Unguarded = why.Error()
 	}
-	if why := t.set.Guard.Denial(t.node.Index); why != nil {
-		s.Barred, s.Denied = why.Error(), true
-	} else if why := t.set.Guard.Memory(t.node.Index).AnyDanger(); why != nil { // the judge would look at one key's primary
+	if why := t.whyBarred(); why != nil {
 		s.Barred = why.Error()
 	}
 	if id.Runs > 1 {
@@ -96,4 +95,16 @@ func (t checkTarget) Suspicions() check.Suspicions {
 		s.RanAhead = max(0, now.Ago(found))
 	}
 	return s
+}
+
+// whyBarred returns why the node has no vote, or nil. It leaves out pauses and duplicates, which have findings of their own.
+func (t checkTarget) whyBarred() error {
+	g, i := t.set.Guard, t.node.Index
+	var verdict error
+	if standing := g.Judge(i, guard.Request{}, t.set.Now()); !standing.IsPause() && standing.Reason != guard.Duplicate {
+		verdict = standing.Err()
+	}
+	// Acquires can fail although the judge lets them be sent: the user may have lost its right to INFO since the first
+	// contact, or only some primaries of a Cluster may be about to evict.
+	return cmp.Or(g.Denial(i), g.Memory(i).AnyDanger(), verdict)
 }

@@ -79,10 +79,8 @@ type Answer struct {
 type Suspicions struct {
 	Restarted time.Duration // it was seen to restart
 	RanAhead  time.Duration // its clock was found to run ahead
-	Silent    bool          // it told its run_id before, and does not any more
 	Unguarded string        // why it has never told its run_id to the guard; "" if it has
 	Barred    string        // why it has no vote until its operator acts; "" if there is no such reason
-	Denied    bool          // that reason is a right which its user lacks
 	LastGate  bool          // not a suspicion: its address has ?gate=last
 
 	// SentinelWait is how long the application's failover client waits for a silent Sentinel. It is 0 for other

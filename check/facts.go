@@ -80,7 +80,8 @@ func factsOf(text string, config map[string]string) facts {
 	f := facts{seen: Suspicions{Restarted: -1, RanAhead: -1}}
 	f.redisVersion, f.edition = info("redis_version"), info("memurai_edition")
 	f.cluster = info("cluster_enabled") == "1" || info("redis_mode") == "cluster" || info("server_mode") == "cluster"
-	f.loading, f.wasPromoted = info("loading") == "1", new(wire.ReadInfo(text)).Promotion() != ""
+	identity := wire.ReadInfo(text)
+	f.loading, f.wasPromoted = identity.Loading, identity.Promotion() != ""
 	f.pausesFsync = config[noFsyncOnRewrite] == "yes"
 	f.product, f.Version = versionOf(info)
 	f.RunID = cmp.Or(wire.RunName(info("run_id"), ""), unknown)
@@ -98,6 +99,9 @@ func factsOf(text string, config map[string]string) facts {
 	f.Connections = count(info("connected_clients"))
 	f.MaxConnections = count(cmp.Or(info("maxclients"), config["maxclients"]))
 	f.Replicas = count(info("connected_slaves"))
+	if f.Replicas > 0 && !identity.HasReplica { // that count includes a backup with redis-cli --rdb
+		f.Replicas = 0
+	}
 	f.replaysAsDefault = info("aof_enabled") == "1" && replaysAsDefault(f.redisVersion, info("valkey_version"))
 	f.replayFailed = number(info("unexpected_error_replies")) > 0 && info("errorstat_NOPERM") != ""
 	return f

@@ -29,7 +29,8 @@ func TestInfoIsReadForWhatTheNodeIs(t *testing.T) {
 
 func TestInfoAndConfigAreReadForHowTheNodeIsSetUp(t *testing.T) {
 	info := "run_id:abc\r\nrole:slave\r\nuptime_in_seconds:90\r\nconnected_clients:12\r\nmaxclients:100\r\nmaxmemory:1024\r\n" +
-		"maxmemory_policy:volatile-lru\r\naof_enabled:1\r\nconnected_slaves:2\r\ncluster_enabled:1\r\n"
+		"maxmemory_policy:volatile-lru\r\naof_enabled:1\r\nconnected_slaves:2\r\ncluster_enabled:1\r\n" +
+		"slave0:ip=10.0.0.2,port=6379,state=online\r\nslave1:ip=10.0.0.3,port=6379,state=online\r\n"
 	config := make(map[string]string)
 	readConfig(config, []any{"maxclients", "200", "odd"}) // INFO comes first
 	readConfig(config, map[any]any{"appendfsync": "everysec", int64(7): "x", "y": int64(8)})

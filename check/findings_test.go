@@ -77,6 +77,8 @@ func memory(info string, most int64, policy string) func(*survey) {
 	return onNode(0, func(f *facts) { f.usedMemory, f.MaxMemory, f.Eviction = factsOf(info, nil).usedMemory, most, policy })
 }
 
+const noVote = "it has no vote, because its restarts would go unnoticed"
+
 // dropped is a part of the INFO of a server that has refused writes of its append-only file.
 const dropped = "aof_enabled:1\nunexpected_error_replies:2\nerrorstat_NOPERM:count=2\n"
 
@@ -326,7 +328,8 @@ var findingCases = map[string][]findingCase{
 		{name: "no file", spoil: onNode(0, func(f *facts) { f.Persistence = "no append-only file" }), want: []string{"info forgets-on-restart 0"}},
 		{name: "the last second", spoil: onNode(0, func(f *facts) { f.Persistence = "appendfsync everysec" }), want: []string{"info forgets-on-restart 0"}},
 		{name: "without the guard", spoil: func(s *survey) { s.GuardOff, s.nodes[0].Persistence = true, "appendfsync everysec" }, want: []string{"critical forgets-on-restart 0"}},
-		{name: "unseen by the guard", spoil: onNode(0, func(f *facts) { f.Persistence, f.RunID = "appendfsync no", unknown }), want: []string{"critical forgets-on-restart 0", "critical no-run-id 0"}},
+		{name: "no vote without a run_id", spoil: onNode(0, func(f *facts) { f.Persistence, f.RunID, f.seen.Barred = "appendfsync no", unknown, noVote }),
+			want: []string{"critical vote-withheld 0", "info forgets-on-restart 0"}},
 		{name: "always written, without the guard", spoil: func(s *survey) { s.GuardOff = true }},
 		{name: "unknown", spoil: func(s *survey) { s.GuardOff, s.nodes[0].Persistence = true, unknown }},
 	},
@@ -342,8 +345,7 @@ var findingCases = map[string][]findingCase{
 		{name: "another error", spoil: replayed("aof_enabled:1\nunexpected_error_replies:2\nredis_version:7.0.0")},
 	},
 	"vote-withheld": {
-		{name: "silent", spoil: onNode(0, func(f *facts) { f.seen.Silent, f.RunID = true, unknown }), want: []string{"critical vote-withheld 0"}},
-		{name: "silent, GuardOff", spoil: func(s *survey) { s.GuardOff, s.nodes[0].seen.Silent = true, true }},
+		{name: "barred", spoil: onNode(0, func(f *facts) { f.seen.Barred, f.RunID = noVote, unknown }), want: []string{"critical vote-withheld 0"}},
 		{name: "ahead", spoil: onNode(0, func(f *facts) { f.seen.RanAhead = 59 * time.Second }), want: []string{"warning vote-withheld 0"}},
 		{name: "ahead, GuardOff", spoil: func(s *survey) { s.GuardOff, s.nodes[0].seen.RanAhead = true, 0 }, want: []string{"warning vote-withheld 0"}},
 		{name: "ahead long ago", spoil: onNode(0, func(f *facts) { f.seen.RanAhead = time.Minute })},
@@ -497,7 +499,7 @@ func TestTextsNameWhatIsBesideTheNode(t *testing.T) {
 
 		{"restarted-recently", 3, onNode(0, func(f *facts) { f.Uptime = 7 * time.Second }), "was started 7s ago: it has no vote"},
 		{"restarted-recently", 3, onNode(0, func(f *facts) { f.seen.Restarted = 7 * time.Second }), "restarted 7s ago, while this process ran: it has no vote"},
-		{"restarted-recently", 3, onNode(0, func(f *facts) { f.Uptime, f.RunID = 7*time.Second, unknown }), "it votes, since it does not tell its run_id"},
+		{"restarted-recently", 3, onNode(0, func(f *facts) { f.Uptime, f.seen.Barred = 7*time.Second, noVote }), "it has no vote, for the reason"},
 		{"restarted-recently", 3, func(s *survey) { s.GuardOff, s.nodes[0].Uptime = true, 0 }, "it votes (GuardOff)"},
 		{"restarted-recently", 1, func(s *survey) { s.nodes[0].Uptime = 0 }, "it has no vote"},
 		{"restarted-recently", 1, onNode(0, func(f *facts) { f.seen.Restarted = 0 }), "it has no vote"},
@@ -522,7 +524,6 @@ func TestRightsAreAdvisedOnlyAfterADenial(t *testing.T) {
 		"no-publish-permission": func(f *facts, err error) { f.subscribe = err },
 		"no-shared-locks":       func(f *facts, err error) { f.turns = err },
 		"no-run-id":             func(f *facts, err error) { f.RunID, f.info = unknown, err },
-		"vote-withheld":         func(f *facts, err error) { f.seen.Silent, f.info = true, err },
 	} {
 		s := soundSurvey(3)
 		fail(&s.nodes[0], replied(noRun))

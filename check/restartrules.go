@@ -12,7 +12,7 @@ import (
 // These rules are about restarts, and about the votes that the guard withholds.
 
 func (s *survey) noRunID(f *facts) remark {
-	if f.Err != nil || !f.hidesRun() || f.seen.Silent || f.seen.Denied || f.sameAnswer() != "" {
+	if f.Err != nil || !f.hidesRun() || f.seen.Barred != "" || f.sameAnswer() != "" {
 		return remark{}
 	}
 	const fact = "does not report a run_id, so restarts and duplicate addresses go unnoticed"
@@ -57,8 +57,6 @@ func (s *survey) forgetsOnRestart(f *facts) remark {
 		return remark{}
 	case s.GuardOff:
 		return critical("%s, and %v ignores that: use %v, or %s", fact, phrase.GuardOff, phrase.GuardAuto, advice)
-	case f.hidesRun() && !f.seen.Denied:
-		return critical("%s, and the restart guard cannot notice it without a run_id: use %s", fact, advice)
 	}
 	return info("%s; the restart guard handles this", fact)
 }
@@ -68,9 +66,6 @@ func (s *survey) voteWithheld(f *facts) remark {
 	switch {
 	case f.seen.Barred != "":
 		return critical("%s", oneLine(f.seen.Barred, 1000))
-	case f.seen.Silent && !s.GuardOff:
-		return critical("told its run_id before but does not any more, so it may have restarted: "+
-			"it has no vote until it tells it again%s", ifDenied(f.info, "; allow INFO"))
 	case f.seen.RanAhead >= 0 && f.seen.RanAhead < max(youngAge, s.MaxTTL):
 		return warning("its clock ran ahead %v ago, so keys may have expired early: "+
 			"it keeps its vote; correct its clock (chrony: maxslewrate 1000), "+
@@ -114,8 +109,8 @@ func (s *survey) guardsAnswer(f *facts) string {
 		return "it is still loading its data, and cannot vote before it has finished; check again then"
 	case s.GuardOff:
 		return fmt.Sprintf("it votes (%v), even if it lost keys that are held", phrase.GuardOff)
-	case f.hidesRun() && !f.seen.Silent && !f.seen.Denied:
-		return "it votes, since it does not tell its run_id, even if it lost keys that are held"
+	case f.seen.Barred != "":
+		return "it has no vote, for the reason that vote-withheld gives"
 	case s.GuardBrief:
 		return fmt.Sprintf("it votes after 2s (%v), which holders have to restore their keys", phrase.GuardBrief)
 	}

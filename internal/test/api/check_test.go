@@ -446,6 +446,37 @@ func TestCheckTellsOfVotesThatTheGuardWithholds(t *testing.T) {
 	})
 }
 
+func TestCheckDoesNotSayThatANodeWithoutAVoteCanGrantAHeldLock(t *testing.T) {
+	for name, hasToldRunID := range map[string]bool{"it has never told a run_id": false, "it has stopped telling it": true} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				var l *redlock.Locker
+				if hasToldRunID {
+					l = w.Open()
+				}
+				w.Nodes[0].Answer(func(c *server.Peer, command string) bool {
+					if strings.HasPrefix(command, "INFO") {
+						c.WriteBulk("role:master\nuptime_in_seconds:7\naof_enabled:0\n")
+					}
+					return strings.HasPrefix(command, "INFO")
+				})
+				w.Nodes[0].Cut()
+				if !hasToldRunID {
+					l = w.Open()
+				}
+				time.Sleep(time.Second)
+				_, err := l.TryAcquire(t.Context(), "orders", time.Second)
+				require.ErrorIs(t, err, redlock.ErrNoQuorum)
+
+				r := checked(w, l)
+				want := []string{"critical vote-withheld 0", "info forgets-on-restart 0", "info restarted-recently 0"}
+				require.Equal(t, want, findings(w, r, "single-node"))
+				require.ErrorContains(t, err, r.Findings[0].Text, "an acquire gives the same reason")
+			})
+		})
+	}
+}
+
 func TestCheckFindsSeveralServersBehindOneAddress(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		for i, f := range w.Nodes {

@@ -238,7 +238,8 @@ func TestTheWindowIsThatOfTheLongestTTLInUse(t *testing.T) {
 	})
 }
 
-func TestANodeThatDoesNotTellItsRunIDIsNotWithheld(t *testing.T) {
+// Any other server without a run_id has no vote.
+func TestMiniredisVotesAfterARestartAlthoughItTellsNoRunID(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		for _, f := range w.Nodes {
 			f.SetRunID("")
