@@ -144,3 +144,8 @@ func FuzzInfo(f *testing.F) {
 		s.findings()
 	})
 }
+
+func TestABackupIsNotReportedAsAReplica(t *testing.T) {
+	const backup = "role:master\r\nconnected_slaves:1\r\nslave0:ip=10.0.0.2,port=0,state=wait_bgsave,offset=0,lag=0\r\n"
+	require.Zero(t, factsOf(backup, nil).Replicas)
+}
