@@ -147,19 +147,18 @@ func (id *Identity) readReplication(info string) {
 		id.History = strings.Clone(history)
 	}
 	id.WasReplica = strings.Trim(InfoField(info, "master_replid2"), "0") != ""
-	id.HasReplica = CountReplicas(info) > 0
+	id.HasReplica = hasReplica(info)
 }
 
 // backup matches the line of a client such as redis-cli --rdb, which INFO lists as a replica. It has no port, and confirms no write.
 var backup = regexp.MustCompile(`(?m)^slave\d+:.*,port=0,state=\w+,offset=0,`)
 
-// CountReplicas returns the number of connected replicas in a reply to INFO.
-func CountReplicas(info string) int64 {
+func hasReplica(info string) bool {
 	connected := InfoNumber(info, "connected_slaves")
 	if connected == 0 || !strings.Contains(info, ",port=0,") { // a Cluster's INFO is read too often to search each with a pattern
-		return connected
+		return connected > 0
 	}
-	return max(0, connected-int64(len(backup.FindAllString(info, -1))))
+	return connected > int64(len(backup.FindAllString(info, -1)))
 }
 
 // RoleOf returns the role in a reply to INFO. An unknown role counts as a replica's, because other servers may take writes

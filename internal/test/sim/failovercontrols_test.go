@@ -12,12 +12,12 @@ var failoverControls = []control{
 		"case false && isPromoted && ",
 	}}},
 	{name: "the record of a former failover counts", rule: OneHolder, episode: "lossy failover", mutations: []mutation{{
-		"internal/transport/internal/handshake/promotion.go",
+		"internal/transport/internal/handshake/record.go",
 		`text, isOfThis := strings.CutPrefix(reply.Text, id+" ")`,
 		`_, text, isOfThis := strings.Cut(reply.Text, " ")`,
 	}}},
 	{name: "each Locker dates a failover anew", rule: FreeIsGranted, episode: "lossy failover", mutations: []mutation{{
-		"internal/transport/internal/handshake/promotion.go",
+		"internal/transport/internal/handshake/record.go",
 		"if !isOfThis ||",
 		"if true || !isOfThis ||",
 	}}},
