@@ -101,7 +101,8 @@ pause's end. For a longer pause, or a restart while they wait, they need a --wai
 enough, or they exit with 69.
 
 If you know that no held lock was lost, redlock intact ends a pause; see its help. In a test that
-has just started its server, and never in a start script, this line does the same:
+has just started its server, and never in a start script, this line does the same, except in a
+Cluster:
 
     redis-cli INFO replication | redis-cli -e -x SET redlock-greeting-intact
 

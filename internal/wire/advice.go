@@ -190,6 +190,8 @@ func adviceFor(cause string) error {
 		return errors.New("the user of a Cluster needs CLUSTER SLOTS: add +cluster|slots to its rights")
 	case begins("NOPERM") && strings.Contains(cause, "to run the 'select'"):
 		return errors.New("a database other than 0 needs SELECT: add +select to the user's rights")
+	case begins("NOPERM") && (strings.Contains(cause, "to run the 'client' ") || strings.Contains(cause, "'client|setname'")):
+		return errors.New("a client_name needs CLIENT SETNAME: add +client|setname to the user's rights")
 	case begins("MOVED"):
 		var addr string
 		_, _ = fmt.Sscanf(cause, "MOVED %d %s", new(int), &addr) // ClusterURL copes without one
