@@ -41,7 +41,7 @@ func (l *Locker) isTunable(f *lease.Failure) bool {
 // mayBeBusy reports whether a node's error is a timeout that its server may have caused.
 func mayBeBusy(err error) bool {
 	return wire.Cause(err) == "timeout" && !errors.Is(err, wire.ErrSlowLogin) && !wire.BlamesNameServer(err) &&
-		!errors.Is(err, wire.ErrSilentSet)
+		!errors.Is(err, wire.ErrSilentSet) && !errors.Is(err, wire.ErrNoSentinel)
 }
 
 // adviceOnPause is for the error of a call that has failed only because of a pause, which lasts so much longer.

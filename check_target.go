@@ -51,7 +51,8 @@ func (t checkTarget) await(ctx context.Context, answered <-chan check.Answer) ch
 	if ctx.Err() != nil {
 		return check.Answer{Err: check.ErrSlow, Heard: t.set.Now()}
 	}
-	return check.Answer{Err: t.node.LookUps.Explain(wire.NoAnswerWithin(t.node.Timeout)), Heard: t.set.Now()}
+	timeout := t.node.BlameSentinels(wire.NoAnswerWithin(t.node.Timeout))
+	return check.Answer{Err: t.node.LookUps.Explain(timeout), Heard: t.set.Now()}
 }
 
 func (t checkTarget) Connect(ctx context.Context, n int) (runIDs []string, connect, subscribe error) {

@@ -180,7 +180,7 @@ func (l *Locker) describe(keys []string, f *lease.Failure) *QuorumError {
 		e.Nodes = make([]NodeError, len(f.Reasons))
 	}
 	for i, reason := range f.Reasons {
-		e.Nodes[i] = NodeError{Node: l.nodes.Node(i).Name, Err: reason}
+		e.Nodes[i] = NodeError{Node: l.nodes.Node(i).Name, Err: l.nodes.Node(i).BlameSentinels(reason)}
 		if e.class == ErrNoQuorum && l.nodes.Node(i).Stats().DownFor > f.Elapsed {
 			e.wereDown = append(e.wereDown, e.Nodes[i].Node)
 		}

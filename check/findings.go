@@ -41,6 +41,7 @@ var rules = []struct {
 	{code: "is-sentinel", each: (*survey).givenSentinel},
 	{code: "sentinel-failed", each: (*survey).sentinelFailed},
 	{code: "sentinels-disagree", each: (*survey).sentinelsDisagree},
+	{code: "sentinels-dead", each: (*survey).sentinelsDead},
 	{code: "sentinel-no-events", each: (*survey).sentinelNoEvents},
 	{code: "sentinel-timeout", each: (*survey).sentinelTimeout},
 	{code: "cluster-mode", each: (*survey).clusterMode},

@@ -170,6 +170,11 @@ var findingCases = map[string][]findingCase{
 		{name: "all", spoil: withSentinels(transport.SentinelTrial{Err: errors.New("refused")}), want: []string{"critical sentinel-failed 0"}},
 		{name: "none", spoil: withSentinels(transport.SentinelTrial{Primary: "a:1"})},
 	},
+	"sentinels-dead": {
+		{name: "half are dead", spoil: withSentinels(transport.SentinelTrial{Primary: "a:1", Remembered: 6, Dead: 3}), want: []string{"warning sentinels-dead 0"}},
+		{name: "most are alive", spoil: withSentinels(transport.SentinelTrial{Primary: "a:1", Remembered: 5, Dead: 2})},
+		{name: "no right to ask", spoil: withSentinels(transport.SentinelTrial{Primary: "a:1"})},
+	},
 	"sentinels-disagree": {
 		{name: "two primaries", spoil: withSentinels(transport.SentinelTrial{Primary: "a:1"}, transport.SentinelTrial{Primary: "b:1"}), want: []string{"warning sentinels-disagree 0"}},
 		{name: "two spellings", spoil: withSentinels(transport.SentinelTrial{Primary: "a:1", RunID: "x"}, transport.SentinelTrial{Primary: "b:1", RunID: "x"})},

@@ -3,6 +3,7 @@ package check
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -31,6 +32,7 @@ func (f *facts) whyUnreachable() string {
 	text := cleanError(f.Err)
 	switch {
 	case !errors.Is(f.Err, wire.ErrNoAnswer), errors.Is(f.Err, wire.ErrSlowLogin), wire.BlamesNameServer(f.Err):
+	case errors.Is(f.Err, wire.ErrSilentSet):
 	case slices.ContainsFunc(f.sentinels, func(t transport.SentinelTrial) bool { return t.Err != nil }): // see sentinel-failed
 	case f.Persistence == fsyncAlways: // so it has answered the questions before the first write
 		text += " (check how long its disk takes for an fsync, and the network's MTU)"
@@ -81,6 +83,21 @@ func (s *survey) sentinelsDisagree(f *facts) remark {
 	}
 	return warning("its Sentinels name different primaries, and each can grant the same lock: %s; "+
 		"unless a failover is under way, check that they can reach each other", strings.Join(answers, ", "))
+}
+
+// sentinelsDead finds Sentinels that cannot be elected to lead a failover, which takes the votes of most that they remember.
+func (s *survey) sentinelsDead(f *facts) remark {
+	var stuck []string
+	for _, t := range f.sentinels {
+		if t.Dead > 0 && 2*t.Dead >= t.Remembered {
+			stuck = append(stuck, fmt.Sprintf("%s finds %d of %d down", t.Addr, t.Dead, t.Remembered))
+		}
+	}
+	if len(stuck) == 0 {
+		return remark{}
+	}
+	return warning("a Sentinel cannot fail over unless most of the Sentinels that it remembers are up: %s; start them, or if they are "+
+		"gone for good and not just cut off, run SENTINEL RESET with the set's name on each Sentinel, 30s apart", strings.Join(stuck, ", "))
 }
 
 func (s *survey) sentinelNoEvents(f *facts) remark {

@@ -34,7 +34,7 @@ func TestThePlannedFailoverDeclaresTheSuccessorOfARealSet(t *testing.T) {
 			state := redis.NewMapStringStringCmd(t.Context(), "sentinel", "master", set.Options().MasterName)
 			_ = c.Process(t.Context(), state) // an error leaves no time
 			millis, _ := strconv.Atoi(state.Val()["role-reported-time"])
-			return millis >= 3000 // a TTL of 1 s, 2 % rounded up, and a second
+			return millis >= 5000 // a TTL of 1 s, 2 % rounded up, and 3 s
 		}, roletest.Patience, 50*time.Millisecond)
 	}
 	script.Env = append(script.Env, "LONGEST_TTL=1")
@@ -92,10 +92,10 @@ func TestThePlannedFailoverRefusesBeforeItsPauseWhatItCouldNotDeclare(t *testing
 	t.Parallel()
 	const cure, malformed = "wait 1 s, or fail over without LONGEST_TTL", "LONGEST_TTL takes a time"
 	for _, c := range []struct{ ttl, step, upset, reason string }{
-		{"20", "info", "UPTIME=21", cure},
-		{"20s", "second", "ROLE_MILLIS=21999", cure},
-		{"10m", "info", "UPTIME=612", cure},
-		{"1h", "first", "ROLE_MILLIS=3672000", cure},
+		{"20", "info", "UPTIME=23", cure},
+		{"20s", "second", "ROLE_MILLIS=23999", cure},
+		{"10m", "info", "UPTIME=614", cure},
+		{"1h", "first", "ROLE_MILLIS=3674000", cure},
 		{"20", "info", "FORMER_ID=", "does not tell its master_replid"},
 		{"20", "info", "exit 1", "does not answer INFO"},
 		{"20", "sentinel master", "exit 1", "does not answer SENTINEL MASTER"},
@@ -113,6 +113,6 @@ func TestThePlannedFailoverRefusesBeforeItsPauseWhatItCouldNotDeclare(t *testing
 		assert.Contains(t, output, c.reason, "%+v", c)
 		assert.NotRegexp(t, "pause|failover", calls, "%+v", c)
 	}
-	_, output, err := upsetFailoverWith(t, []string{"LONGEST_TTL=10m", "UPTIME=613", "ROLE_MILLIS=613000"}, "sh", "", "")
+	_, output, err := upsetFailoverWith(t, []string{"LONGEST_TTL=10m", "UPTIME=615", "ROLE_MILLIS=615000"}, "sh", "", "")
 	assert.NoError(t, err, output)
 }

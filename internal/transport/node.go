@@ -3,6 +3,8 @@ package transport
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"time"
 
@@ -11,6 +13,7 @@ import (
 	"github.com/redlock-go/redlock/internal/transport/internal/lookup"
 	"github.com/redlock-go/redlock/internal/transport/internal/sentinel"
 	"github.com/redlock-go/redlock/internal/transport/node"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Node bundles what redlock uses to talk to one node: a [Commander] for commands, a [Listener] for wake-ups, and their clients.
@@ -68,6 +71,20 @@ func (e Endpoint) NewNode(ctx context.Context, options node.Options, channel str
 	}
 	return n
 }
+
+// BlameSentinels adds to a timeout for which Sentinels the node is waiting. It returns any other error as it is.
+func (n *Node) BlameSentinels(err error) error {
+	if n.Sentinels == nil || !errors.Is(err, wire.ErrNoAnswer) || errors.Is(err, wire.ErrOfSet) {
+		return err
+	}
+	if why := n.Sentinels.Delay(); why != nil {
+		return fmt.Errorf("%w: %w", err, why)
+	}
+	return err
+}
+
+// SentinelOverlap is for how long after a failover the former primary of a Sentinel URL can still grant and renew locks.
+const SentinelOverlap = sentinel.Overlap
 
 // SentinelTrial is the result of asking one Sentinel for the primary on a new connection.
 type SentinelTrial = sentinel.Trial

@@ -25,7 +25,7 @@ const (
 
 	ErrTellsOfTLS Fact = "tells that only one side may speak TLS"
 	ErrOfSet      Fact = "tells whether the Sentinels or their primary have failed"
-	ErrSilentSet  Fact = "most Sentinels are silent"
+	ErrSilentSet  Fact = "too few Sentinels confirm the primary"
 	ErrNoSentinel Fact = "no Sentinel names the primary"
 	errAdvised    Fact = "has advice"
 )

@@ -43,6 +43,7 @@ type Identity struct {
 	WasReplica bool          // it has had another history before; a primary that has loaded a snapshot can look the same
 	HasReplica bool          // a replica is connected; a backup does not count
 	Promoted   clock.Instant // since when it is the primary, at the latest, if it was promoted; INFO does not tell that
+	Overlap    time.Duration // for how long after a promotion the former primary may still have renewed locks
 
 	// Recorded is the date of the promotion in the server's record ([FailoverKey]). It is zero while Unrecorded says why there is no
 	// such date. Promoted is then provisional, and may be years too late.

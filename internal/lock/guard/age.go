@@ -75,6 +75,7 @@ type Identity struct {
 	met      clock.Instant // when it first told this run_id
 	ready    clock.Instant // since when it takes commands, at the latest
 	promoted clock.Instant // see wire.Identity
+	overlap  time.Duration // see wire.Identity
 }
 
 // RunID returns the latest run_id, or "" if the node has never told one.
@@ -127,7 +128,7 @@ func (n Identity) told(s wire.Identity, heard, sent, now clock.Instant) Identity
 	if n.loading { // no client can have found it ready before this question was sent
 		n.RestoreBy, n.Exposed = sent.Add(Grace), sent.Add(Grace)
 	}
-	n.Silent = s.RunID == ""
+	n.Silent, n.overlap = s.RunID == "", s.Overlap
 	return n
 }
 
@@ -153,6 +154,8 @@ func (s *Settings) settlesIn(n *Identity, r Request, now clock.Instant) time.Dur
 	window := s.window(s.longest(r))
 	if s.isBrief(n, r) {
 		window = min(window, Grace)
+	} else {
+		window += n.overlap
 	}
 	return window - now.Ago(n.promoted)
 }

@@ -122,3 +122,23 @@ func TestAPrimaryThatTheSentinelsHaveJustNamedCountsAsRestarted(t *testing.T) {
 		require.NoError(t, g.Judge(0, Request{TTL: Grace / 10}, after(0)).Err(), "such a lock is over")
 	}
 }
+
+func TestTheOverlapWithAFormerPrimaryProlongsOnlyAFullPauseAfterAFailover(t *testing.T) {
+	const window, overlap = 10204 * ms, 2 * time.Second
+	for _, c := range []struct {
+		isBrief, isRunning bool
+		pause              time.Duration
+	}{{pause: window + overlap}, {isRunning: true, pause: window + overlap}, {isBrief: true, pause: Grace}} {
+		g, info, r := newGuard(1, after(0)), old("b"), Request{TTL: 10 * time.Second}
+		g.Brief, info.Overlap = c.isBrief, overlap
+		if c.isRunning {
+			former := old("a")
+			former.Overlap = overlap
+			g.Met(0, former, after(0), after(0))
+			require.NoError(t, g.Judge(0, r, after(0)).Err())
+		}
+		info.Promoted = after(time.Second)
+		g.Met(0, info, info.Promoted, info.Promoted)
+		require.Equal(t, c.pause, g.Judge(0, r, info.Promoted).Left, "%+v", c)
+	}
+}

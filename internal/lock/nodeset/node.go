@@ -141,6 +141,7 @@ func (s *Set) identify(n *Node, info wire.Identity, sent clock.Instant) (told bo
 		return false, nil
 	}
 	if n.Sentinels != nil {
+		info.Overlap = transport.SentinelOverlap
 		if tenure, ok := n.Sentinels.Tenure(); ok {
 			info.Promoted = s.Now().Add(-tenure)
 		}

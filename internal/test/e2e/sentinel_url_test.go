@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -66,7 +67,7 @@ func TestSentinelURLMakesANewLockerGiveHoldersATTLAfterAFailover(t *testing.T) {
 	})
 	_, err := auto.TryAcquire(t.Context(), "auto", shortTTL)
 	require.NoError(t, err)
-	require.GreaterOrEqual(t, time.Since(named), shortTTL)
+	require.GreaterOrEqual(t, time.Since(named), shortTTL+2*time.Second, "the former primary may have renewed a lock after the failover")
 
 	_, err = auto.TryAcquire(t.Context(), "long", time.Hour)
 	require.ErrorContains(t, err, "ends by itself")
@@ -156,6 +157,43 @@ func TestSentinelURLWithOneSentinelOutlivesIt(t *testing.T) {
 	require.NoError(t, given.Kill())
 	require.NoError(t, plainClient(t, set.Primary()).Do(t.Context(), "client", "kill", "type", "normal").Err())
 	awaitGrant(t, l, "free", ampleTTL)
+}
+
+func TestATimeoutNamesTheSentinelsForWhichItWaitsAndDoesNotBlameTheServer(t *testing.T) {
+	t.Parallel()
+	set := redistest.SentinelSetForTest(t)
+	l := openURLs(t, []string{set.URL()}, usual)
+	awaitGrant(t, l, "warm", ampleTTL)
+	for _, s := range set.Sentinels() {
+		s.PauseForTest(t)
+	}
+	time.Sleep(2 * time.Second) // until their answers no longer count
+	for begin := time.Now(); time.Since(begin) < 3*time.Second; time.Sleep(50 * time.Millisecond) {
+		_, err := l.TryAcquire(t.Context(), unused("key"), ampleTTL)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		require.ErrorContains(t, err, set.Sentinels()[1].Addr()+":")
+		require.NotContains(t, err.Error(), "WithNodeTimeout")
+	}
+}
+
+func TestCheckReportsASentinelThatRemembersTooManyDeadPeersUntilItIsReset(t *testing.T) {
+	t.Parallel()
+	set := redistest.SentinelSetForTest(t)
+	left := set.Sentinels()[:1]
+	l := openURLs(t, []string{"redis+sentinel://" + left[0].Addr() + "?master_name=locks"})
+	require.NotContains(t, findingsOf(t, l), "sentinels-dead")
+	for _, s := range set.Sentinels()[1:] {
+		require.NoError(t, s.Kill())
+	}
+	plainly(t, left, "sentinel", "set", "locks", "down-after-milliseconds", 1000)
+	eventually(t, func() bool {
+		codes := findingsOf(t, l)
+		return slices.Contains(codes, "sentinels-dead") && slices.Contains(codes, "unreachable")
+	})
+
+	plainly(t, left, "sentinel", "reset", "locks")
+	awaitGrant(t, l, "free", ampleTTL)
+	require.NotContains(t, findingsOf(t, l), "sentinels-dead")
 }
 
 // nameAsOther makes a Sentinel name a server under the name "other", with epoch 0.

@@ -31,6 +31,10 @@ func TestOnAKernelAPartitionedSentinelSetAdmitsNoSecondHolder(t *testing.T) {
 		unguarded := ready(t)(redlock.Open(url, patient, redlock.WithRestartGuard(redlock.GuardOff)))
 		held, err := holder.Acquire(t.Context(), "order", shortTTL, redlock.AutoRenew(), redlock.Wait(soon))
 		require.NoError(t, err)
+		shortURL := []string{fmt.Sprintf("redis+sentinel://%s?master_name=locks", lone.Addr)}
+		shortHolder := ready(t)(redlock.Open(shortURL, patient))
+		heldByShort, err := shortHolder.Acquire(t.Context(), "invoice", shortTTL, redlock.AutoRenew(), redlock.Wait(soon))
+		require.NoError(t, err)
 
 		for _, west := range []*Host{n.Local, primary.Host, lone.Host} {
 			for _, east := range []*Host{replica.Host, leader.Host, follower.Host} {
@@ -53,13 +57,19 @@ func TestOnAKernelAPartitionedSentinelSetAdmitsNoSecondHolder(t *testing.T) {
 		_, err = rival.Acquire(t.Context(), "order", shortTTL, redlock.Wait(soon))
 		require.NoError(t, err)
 		assert.Error(t, held.Err(), "the key has a holder on each side")
+		_, err = rival.Acquire(t.Context(), "invoice", shortTTL, redlock.Wait(soon))
+		require.NoError(t, err)
+		assert.Error(t, heldByShort.Err(), "with one address in the URL, the key has a holder on each side")
 
 		// For a moment after its restart, a Sentinel reports that it has just heard from all its peers.
 		lone.Restart()
 		newcomer, err := redlock.Open(url, patient)
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = newcomer.Close() })
-		for i, l := range []*redlock.Locker{newcomer, holder, unguarded} {
+		shortNewcomer, err := redlock.Open(shortURL, patient)
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = shortNewcomer.Close() })
+		for i, l := range []*redlock.Locker{newcomer, shortNewcomer, holder, shortHolder, unguarded} {
 			_, err := l.TryAcquire(t.Context(), fmt.Sprint("free", i), shortTTL)
 			assert.ErrorIs(t, err, redlock.ErrNoQuorum, "Locker %d in the west gets a lock", i)
 		}

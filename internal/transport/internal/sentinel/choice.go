@@ -36,8 +36,8 @@ type view struct {
 
 	namedSince *clock.Instant // an instant by which the Sentinel had switched to its primary; nil if it knows of no failover
 
-	asked       clock.Instant // when the Sentinel was asked for this view
-	reachedMost clock.Instant // see [reachedMost]
+	asked clock.Instant // when the Sentinel was asked for this view
+	peers peerList
 }
 
 const unknown = -1

@@ -47,7 +47,15 @@ func TestSetWeighsTheFirstAnswerOnANewConnection(t *testing.T) {
 					require.ErrorContains(w.t, err, "replaced the primary")
 					return
 				}
-				require.InDelta(w.t, c.leavesAfter, use(conn, never), float64(noticed))
+				begin, worked := time.Now(), use(conn, never)
+				if mayBeSuccessor := c.epoch == "" && c.b != Replica; mayBeSuccessor {
+					require.Less(w.t, worked, maxSilence)
+					for time.Since(begin) < never && conn.(*primaryConn).term.ctx.Err() == nil {
+						_, _ = w.Primary(w.t.Context())
+						time.Sleep(10 * time.Millisecond)
+					}
+				}
+				require.InDelta(w.t, c.leavesAfter, time.Since(begin), float64(noticed))
 			})
 		})
 	}
@@ -98,6 +106,7 @@ func TestSentinelsThatAnOperatorPointsElsewhereAreFollowedAtOnce(t *testing.T) {
 
 func TestRebuiltSetIsFollowedOnceItsSentinelsHaveMet(t *testing.T) {
 	inWorld(t, 1, allNameA, func(w *world) {
+		w.change(func(f *fake) { f.epoch = "0" }, 0)
 		conn := w.connect("a")
 		w.change(func(f *fake) { f.names, f.alone = "b", true; disconnect(f) }, 0)
 		require.Equal(w.t, 2*maxLag, use(conn, 2*maxLag))

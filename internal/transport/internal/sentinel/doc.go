@@ -7,8 +7,9 @@
 // A write to the primary makes the [Set] ask every Sentinel, unless it has done so within [askPeriod], so an idle
 // connection causes no questions. If the previous answers are older than [trustPeriod], the primary's reply is held
 // back until the new answers are in, or for a quarter of the node timeout. A subscription to +switch-master only makes
-// the Set ask sooner, so nothing depends on it. A reply fails its connection if most Sentinels have been silent for
-// [maxSilence], because they may have promoted another primary.
+// the Set ask sooner, so nothing depends on it. A reply fails its connection if most Sentinels have been out of touch for
+// [maxSilence], because they may have promoted another primary. A URL that lists only a part of the set learns that from the
+// peers of its Sentinels.
 //
 // # Whom the Set believes
 //
@@ -40,7 +41,8 @@
 //
 // The Set opens two connections to each Sentinel. It asks each once in 10 s while its Locker is idle, twice a second
 // while the Locker holds a lock, and never more than 2.5 times a second. The two commands above are sent once a minute,
-// and in a further question whenever a reply is held back because most Sentinels are slow or down.
+// and in a further question whenever a reply is held back because most Sentinels are slow or down. A short URL sends them
+// with each question.
 //
 // set.go collects the answers, choice.go decides whom to believe, member.go asks one Sentinel, servers.go asks the
 // servers, conn.go has the connections to the primary, majority.go notices a partition, trial.go serves checks, and

@@ -54,6 +54,54 @@ func (s *Set) outage() error {
 	return newSetError(fmt.Sprintf("%v: %v", wire.ErrNoSentinel, faults), append(faults.Errs(), wire.ErrNoSentinel)...)
 }
 
+// Delay returns for which Sentinels the primary's replies or a dial are waiting, or nil. A timeout is then not the primary's fault.
+func (s *Set) Delay() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.delay()
+}
+
+func (s *Set) delay() error {
+	if !s.needed.Over(s.inTouch) {
+		return s.silence()
+	}
+	var faults wire.Faults
+	for _, m := range s.members {
+		if m.err == nil && m.owes(s.asked) {
+			faults = append(faults, wire.Fault{Node: m.addr, Err: errNoAnswer})
+		}
+	}
+	if faults == nil || s.waiting.Load() == 0 {
+		return nil
+	}
+	return newSetError(fmt.Sprintf("waiting for Sentinel %v", faults), wire.ErrTimedOut, wire.ErrSilentSet)
+}
+
+// silence says why each Sentinel of the URL does not confirm the primary. The caller holds s.mu.
+func (s *Set) silence() error {
+	if allFailed(s.members) {
+		return s.outage()
+	}
+	var faults wire.Faults
+	cure := "locks go on when half of the URL's Sentinels confirm it, or one that reaches most of its set"
+	for _, m := range s.given {
+		why := cmp.Or(m.err, errNoAnswer)
+		switch {
+		case s.needed.Over(m.answeredAt):
+			continue
+		case m.err != nil, m.owes(s.needed):
+		case s.mayNameSuccessor(m):
+			why = fmt.Errorf("names %s", m.named)
+		case s.peersToReach(m) > 0:
+			why = fmt.Errorf("answers, but must reach %d of its %d peers", s.peersToReach(m), m.view.peers.listed)
+			cure = "start those peers, or restore the network; only if they are gone for good, run SENTINEL RESET there"
+		}
+		faults = append(faults, wire.Fault{Node: m.addr, Err: why})
+	}
+	return newSetError(fmt.Sprintf("%v, and the others may have replaced it: %v (%s)", wire.ErrSilentSet, faults, cure),
+		append(faults.Errs(), wire.ErrSilentSet)...)
+}
+
 // disagreement lists the answers of the Sentinels. The caller holds s.mu.
 func (s *Set) disagreement() error {
 	var answers []string
@@ -79,8 +127,8 @@ func (s *Set) Explain(err error) error {
 	if s.primary == nil {
 		return s.outage()
 	}
-	if !s.needed.Over(s.inTouch) && wire.Cause(err) == "timeout" { // the primary's reply was held back
-		return s.silence()
+	if why := s.delay(); why != nil && wire.Cause(err) == "timeout" {
+		return why
 	}
 	err = wire.Mark(fmt.Errorf("primary %s: %w", s.primary.addr, err), wire.ErrOfSet)
 	switch {

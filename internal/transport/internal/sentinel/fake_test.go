@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http/httptrace"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -48,6 +49,9 @@ type fake struct {
 	set         string        // begins the IDs of its peers
 	site        string        // begins the hosts of its peers
 	hears       contact       // what it reports of each peer, whether or not the Set can reach that peer
+	lacks       []int         // the peers for which it reports [cutOff] instead
+	forgets     []int         // the peers that it does not list
+	flags       string        // of the peers that it does not lack
 	questions   int           // for the address
 	commands    int
 	conns       []net.Conn
@@ -161,13 +165,7 @@ func (w *world) reply(f *fake, conn net.Conn, command string) (reply string, del
 	case command == "[sentinel sentinels locks]" && !f.discreet && f.alone:
 		reply = "*0\r\n"
 	case command == "[sentinel sentinels locks]" && !f.discreet:
-		reply = fmt.Sprintf("*%d\r\n", len(w.sentinels)-1)
-		for addr, other := range w.sentinels {
-			if other != f {
-				reply += list("ip", f.site+strings.TrimSuffix(addr, ":1"), "port", "1", "runid", f.set+addr,
-					"last-ping-sent", f.hears.ping, "last-ok-ping-reply", f.hears.reply, "last-hello-message", f.hears.hello)
-			}
-		}
+		reply = w.peersOf(f)
 	case command == "[subscribe +switch-master]" && !f.deaf:
 		f.subscribers = append(f.subscribers, conn)
 		reply = "*3\r\n$9\r\nsubscribe\r\n$14\r\n+switch-master\r\n:1\r\n"
@@ -175,6 +173,21 @@ func (w *world) reply(f *fake, conn net.Conn, command string) (reply string, del
 		reply = "-NOPERM this user has no permissions\r\n"
 	}
 	return reply, f.delay
+}
+
+func (w *world) peersOf(f *fake) string {
+	var peers []string
+	for i := range len(w.sentinels) {
+		host, hears, flags := fmt.Sprint("s", i), f.hears, "sentinel"+f.flags
+		if slices.Contains(f.lacks, i) {
+			hears, flags = cutOff, "s_down,sentinel"
+		}
+		if w.sentinels[host+":1"] != f && !slices.Contains(f.forgets, i) {
+			peers = append(peers, list("ip", f.site+host, "port", "1", "runid", f.set+host+":1", "flags", flags,
+				"last-ping-sent", hears.ping, "last-ok-ping-reply", hears.reply, "last-hello-message", hears.hello))
+		}
+	}
+	return fmt.Sprintf("*%d\r\n%s", len(peers), strings.Join(peers, ""))
 }
 
 // change changes some Sentinels, without a word to their subscribers.

@@ -1,14 +1,12 @@
 package sentinel
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // In a partition, the side with most Sentinels promotes a replica, while the former primary goes on taking writes, and the
@@ -17,50 +15,117 @@ import (
 // on the other side are then too few for a failover.
 //
 // Half of the URL's Sentinels prove that by their answers. If they are distant, down or retired, one Sentinel may speak for its
-// set instead, by telling when most of its peers have last answered its pings.
+// set instead, by telling when most of its peers have last answered its pings. A short URL may be only a part of the set, so its
+// Sentinels must also reach some peers ([Set.peersToReach]).
 const maxSilence = 2 * time.Second
 
-// noteTouch updates s.inTouch after an answer of m. The caller holds s.mu.
-func (s *Set) noteTouch(m *member) {
-	t := s.primary
-	knowsOfSuccessor := t != nil && m.view.isAheadOf(t.known) && !s.servers.same(m.named, t.addr)
-	if m.err != nil || knowsOfSuccessor {
+// Overlap is for how long after a failover a reply of the former primary can still count: a client may lose the Sentinels on the
+// other side just as they promote the replica.
+const Overlap = maxSilence
+
+// The callers of the Set's methods in this file hold s.mu, except those of confirm.
+
+// noteTouch updates s.inTouch. Answers count only once there is a primary, because a Sentinel may name its successor.
+func (s *Set) noteTouch() {
+	if s.primary == nil {
 		return
 	}
-	m.answeredAt = m.asked
-	answered := make([]clock.Instant, len(s.given))
-	for i, given := range s.given {
-		answered[i] = given.answeredAt
+	half := (len(s.given) + 1) / 2
+	for _, m := range s.members {
+		if m.named == "" || s.mayNameSuccessor(m) {
+			continue
+		}
+		peers := m.view.peers
+		s.hasSeenFive = s.hasSeenFive || len(peers.replied) >= 4 && m.view.asked.Add(-maxSilence).Over(peers.reached(4))
+		answeredAt := m.asked
+		if needed := s.peersToReach(m); needed > 0 {
+			answeredAt = clock.Earlier(answeredAt, peers.reached(needed))
+		}
+		m.answeredAt = clock.Later(m.answeredAt, answeredAt)
+		// A Sentinel without peers may only have restarted on the small side. After a reset there, it lists only that side.
+		s.inTouch = clock.Later(s.inTouch, peers.reached(max(1, peers.forMajority(), half-1)))
 	}
-	slices.SortFunc(answered, func(a, b clock.Instant) int { return b.Time().Compare(a.Time()) })
-	s.inTouch = clock.Later(s.inTouch, clock.Later(answered[(len(answered)-1)/2], m.view.reachedMost))
+	answered := make([]clock.Instant, len(s.given))
+	for i, m := range s.given {
+		answered[i] = m.answeredAt
+	}
+	sortLatestFirst(answered)
+	s.inTouch = clock.Later(s.inTouch, answered[half-1])
 }
 
-// reachedMost returns an instant since which a Sentinel has heard from most of its set, by its reply to a SENTINEL SENTINELS
-// that was sent at asked. It returns zero if there is none. A Sentinel without peers may only have restarted on the small side.
-func reachedMost(peers []map[string]string, asked clock.Instant) (since clock.Instant) {
-	var silences []time.Duration
+// mayNameSuccessor reports whether m names another server than the primary, and may know better than the Set.
+func (s *Set) mayNameSuccessor(m *member) bool {
+	t := s.primary
+	switch {
+	case s.servers.same(m.named, t.addr):
+		return false
+	case m.view.epoch != unknown && t.known.epoch != unknown:
+		return m.view.isAheadOf(t.known)
+	}
+	lags := !s.lagsUntil.Over(m.asked)
+	return !lags && s.servers.role(m.named) != Replica
+}
+
+// peersToReach returns how many peers a Sentinel of the URL must reach for its own answer to count. That cannot be half of its
+// list, because Sentinels never forget a peer, and a healthy set whose pods get new IDs lists more dead peers than living ones. So
+// a set is taken to have three Sentinels, or five if the Set has seen that many alive.
+func (s *Set) peersToReach(m *member) int {
+	switch listed := m.view.peers.listed; {
+	case !s.isShort():
+		return 0
+	case s.hasSeenFive && listed >= 4:
+		return 2
+	case len(s.given) <= 2 && listed >= 2:
+		return 1
+	}
+	return 0
+}
+
+// isShort reports whether half of the URL may be less than half of the set. Each question then asks for the peers too.
+func (s *Set) isShort() bool { return len(s.given) <= 2 || len(s.given) <= 4 && s.hasSeenFive }
+
+// peerList is what a Sentinel has told of the other Sentinels. It is zero if its user may not ask.
+type peerList struct {
+	listed  int             // how many it remembers, whether alive or not
+	replied []clock.Instant // when each peer that is alive has last answered its ping, the latest first
+}
+
+// readPeers reads the reply to a SENTINEL SENTINELS that was sent at asked.
+func readPeers(peers []map[string]string, asked clock.Instant) peerList {
+	list := peerList{listed: len(peers)}
 	for _, peer := range peers {
 		silence, pending := ageIn(peer, "last-ok-ping-reply"), ageIn(peer, "last-ping-sent")
 		// A Sentinel that has just started dates a peer's reply and its own pending ping from that start, until the peer replies.
-		hasReplied := pending == 0 || silence-pending > 10*time.Millisecond
+		hasReplied := (pending == 0 || silence-pending > 10*time.Millisecond) && !strings.Contains(peer["flags"], "disconnected")
 		// When a partition heals, a peer answers pings before its next hello tells of the failover.
 		if hasReplied && ageIn(peer, "last-hello-message") < maxLag {
-			silences = append(silences, silence)
+			list.replied = append(list.replied, asked.Add(-silence))
 		}
 	}
-	needed := (len(peers) + 1) / 2
-	if needed == 0 || len(silences) < needed {
-		return since
-	}
-	slices.Sort(silences)
-	return asked.Add(-silences[needed-1])
+	sortLatestFirst(list.replied)
+	return list
 }
 
-// ageIn returns a field of a reply to SENTINEL SENTINELS that counts milliseconds. A missing field counts as long ago.
+// reached returns an instant since which the Sentinel has heard from n peers, or zero if there is none. n is positive.
+func (p peerList) reached(n int) (since clock.Instant) {
+	if n > len(p.replied) {
+		return since
+	}
+	return p.replied[n-1]
+}
+
+// forMajority returns with how many peers the Sentinel is most of the set that it remembers.
+func (p peerList) forMajority() int { return (p.listed + 1) / 2 }
+
+func sortLatestFirst(instants []clock.Instant) {
+	slices.SortFunc(instants, func(a, b clock.Instant) int { return b.Time().Compare(a.Time()) })
+}
+
+// ageIn returns a field of a reply to SENTINEL SENTINELS that counts milliseconds. A missing field counts as long ago, and so
+// does a negative one, which a Sentinel tells after its clock was set back.
 func ageIn(peer map[string]string, field string) time.Duration {
 	age, err := time.ParseDuration(peer[field] + "ms")
-	if err != nil {
+	if err != nil || age < 0 {
 		return time.Hour
 	}
 	return age
@@ -90,23 +155,7 @@ func (s *Set) confirm(ctx context.Context, limit <-chan time.Time, needed clock.
 			return true
 		}
 		err = s.silence()
-		return !slices.ContainsFunc(s.members, owesView)
+		return !slices.ContainsFunc(s.members, owesView) && !s.servers.anyOpen() // a probe may show that two addresses are one server
 	})
 	return err
-}
-
-// silence names the Sentinels for which the primary's replies are waiting. The caller holds s.mu.
-func (s *Set) silence() error {
-	if allFailed(s.members) {
-		return s.outage()
-	}
-	var faults wire.Faults
-	for _, m := range s.given {
-		if !s.needed.Over(m.answeredAt) {
-			faults = append(faults, wire.Fault{Node: m.addr, Err: cmp.Or(m.err, errNoAnswer)})
-		}
-	}
-	return newSetError(fmt.Sprintf("%v, and may have promoted another primary: %v "+
-		"(locks go on when half of the URL's Sentinels answer, or one that reaches most of its set)",
-		wire.ErrSilentSet, faults), append(faults.Errs(), wire.ErrSilentSet)...)
 }

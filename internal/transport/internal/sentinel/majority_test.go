@@ -66,6 +66,8 @@ func TestOneSentinelSpeaksForItsSetOnlyIfItReachesMostOfIt(t *testing.T) {
 		"has just lost its peers":     {hearing(contact{1100, 2100, 2100}), false},
 		"has started in a partition":  {hearing(contact{903, 903, 903}), false},
 		"has no news after a healing": {hearing(contact{0, 100, 60_000}), false},
+		"has lost its connections":    {func(f *fake) { f.flags = ",disconnected" }, false},
+		"has had its clock set back":  {hearing(contact{0, -60_000, 1900}), false},
 		"knows no peers":              {func(f *fake) { f.alone = true }, false},
 		"may not tell":                {func(f *fake) { f.discreet = true }, false},
 	} {

@@ -41,7 +41,7 @@ type member struct {
 	peerIDs []string // their IDs
 	remote  string   // where addr has last led
 
-	answeredAt clock.Instant // when the latest question began whose answer counts in [Set.noteTouch]
+	answeredAt clock.Instant // as of when its answers count in [Set.noteTouch]
 }
 
 // answer is the outcome of asking a Sentinel for the primary. Until the first outcome, the fields named and err are both empty.
@@ -207,7 +207,7 @@ func (m *member) askWithView(ctx context.Context, client *link) (string, view, e
 	if err != nil || others.Err() != nil {
 		return named, v, err
 	}
-	v.heard, v.reachedMost = 0, reachedMost(others.Val(), v.asked)
+	v.heard, v.peers = 0, readPeers(others.Val(), v.asked)
 	var peers, ids []string
 	for _, other := range others.Val() {
 		peers = append(peers, net.JoinHostPort(other["ip"], other["port"]))

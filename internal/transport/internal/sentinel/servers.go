@@ -97,6 +97,7 @@ func (s *Set) runProbe(addr string, p *probe) {
 	p.RunID = cmp.Or(server.RunID, p.RunID) // keep a dead primary's run_id, so that [servers.same] still matches its addresses
 	if s.ctx.Err() == nil {
 		s.review()
+		s.noteTouch()
 	}
 	s.signal()
 }

@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -43,6 +44,8 @@ type Set struct {
 	cancel context.CancelFunc
 	group  sync.WaitGroup // all goroutines that Close waits for
 
+	waiting atomic.Int32 // how many dials and replies are waiting for the Sentinels
+
 	mu        sync.Mutex // guards the fields below
 	members   []*member  // the Sentinels in use: those in the URL and, while all of those fail, the peers that they have reported
 	primary   *term      // nil until the Sentinels have named one
@@ -57,6 +60,7 @@ type Set struct {
 	inTouch     clock.Instant // half of the set has been in touch since then
 	needed      clock.Instant // the latest inTouch that a reply has asked for
 	viewsWanted clock.Instant // a Sentinel whose view is older is asked for a new view
+	hasSeenFive bool          // a Sentinel has once reached four peers
 }
 
 // New makes a Set. It connects only when it is used, and must be closed.
@@ -133,6 +137,8 @@ func (s *Set) refresh() (asked clock.Instant, _ *doubt) {
 
 // await waits until isOver returns true, limit fires, or ctx or the Set ends. It calls isOver with s.mu held. limit may be nil.
 func (s *Set) await(ctx context.Context, limit <-chan time.Time, isOver func() bool) {
+	s.waiting.Add(1)
+	defer s.waiting.Add(-1)
 	for {
 		s.mu.Lock()
 		over, recorded := isOver(), s.recorded
@@ -179,6 +185,7 @@ func (s *Set) find(ctx context.Context) (*term, error) {
 	}
 	if s.primary == nil {
 		s.follow(s.majority(), nil)
+		s.noteTouch()
 	}
 	if s.primary == nil {
 		return nil, s.disagreement()
@@ -201,7 +208,7 @@ func (s *Set) record(m *member, former string, a answer) {
 		s.lagsUntil = clock.Now().Add(maxLag)
 	}
 	s.review()
-	s.noteTouch(m)
+	s.noteTouch()
 	s.probeServers()
 	s.signal()
 }
@@ -212,12 +219,12 @@ func (s *Set) signal() {
 	s.recorded = make(chan struct{})
 }
 
-// wantsView reports whether a Sentinel must be asked for a newer view: a reply is waiting for that, or the Set keeps its primary
-// although most Sentinels name another server.
+// wantsView reports whether a Sentinel must be asked for a newer view: the URL is short, a reply is waiting for that, or the Set
+// keeps its primary although most Sentinels name another server.
 func (s *Set) wantsView(known view) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !s.viewsWanted.Over(known.asked) || s.primary != nil && s.primary.rival != ""
+	return s.isShort() || !s.viewsWanted.Over(known.asked) || s.primary != nil && s.primary.rival != ""
 }
 
 // updateStandIns adds the other known Sentinels to s.members while all those in the URL fail, and removes them afterwards.

@@ -216,7 +216,7 @@ func TestAQuestionThatHasOnlyBegunDoesNotProlongTheTrustInOldAnswers(t *testing.
 	inWorld(t, 1, []string{"a"}, func(w *world) {
 		begin := time.Now()
 		conn := w.connect("a")
-		w.change(func(f *fake) { f.names, f.delay = "b", 40*time.Millisecond }, 0)
+		w.change(func(f *fake) { f.names, f.delay = "b", 40*time.Millisecond/3 }, 0) // a question has three commands
 		time.Sleep(time.Until(begin.Add(trustPeriod - 10*time.Millisecond)))
 		_, err := roundTrip(conn)
 		require.NoError(t, err)

@@ -2,7 +2,11 @@ package sentinel
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"sync"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -14,6 +18,10 @@ type Trial struct {
 	RunID   string // the run_id of Primary, which shows whether two addresses mean one server; "" if unknown
 	Err     error
 	Deaf    bool // the Sentinel answers, but refuses the subscription to its failovers
+
+	// Remembered is the size of the set as the Sentinel knows it, and Dead is how many of those it takes for down. Both are 0 if its
+	// user may not ask.
+	Remembered, Dead int
 }
 
 // Try asks each Sentinel of the URL on a new connection. Those that have not answered when ctx ends have an Err.
@@ -38,8 +46,14 @@ func (m *member) try(ctx context.Context) Trial {
 	t := Trial{Addr: m.addr}
 	client, err := m.connect(ctx, nil)
 	if err == nil {
-		t.Primary, err = m.ask(ctx, client)
+		peers := redis.NewMapStringStringSliceCmd(ctx, "sentinel", "sentinels", m.set.cfg.Master)
+		t.Primary, err = m.ask(ctx, client, peers)
 		client.close()
+		if err == nil && peers.Err() == nil {
+			isAlive := func(peer map[string]string) bool { return !strings.Contains(peer["flags"], "s_down") }
+			t.Remembered = 1 + len(peers.Val())
+			t.Dead = len(slices.DeleteFunc(peers.Val(), isAlive))
+		}
 	}
 	switch {
 	case err == nil:
