@@ -3,7 +3,9 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -57,11 +59,38 @@ func TestForceSparesWhatMayBeDataAndItsValueFreesIt(t *testing.T) {
 				assert.Equal(t, test.ttl == 0, servers[0].TTL(test.key) == 0)
 
 				got := i.run(t, "release", test.key, "--token", test.value, "--node-timeout", "5s")
+				if test.value == token && nodes == 1 { // our token is resumed, which fails on a minority, but lets it expire
+					assert.Equal(t, cli.ExitNo, got.status)
+					require.Eventually(t, func() bool { return servers[0].TTL(test.key) > 0 }, roletest.Patience, time.Millisecond)
+					return
+				}
 				assert.Zero(t, got.status, got.err)
 				unlocked(t, test.key, servers)
 			})
 		}
 	}
+}
+
+func TestAValueThatNoArgumentCanHoldIsNotSentToTheTokenFlag(t *testing.T) {
+	for value, cure := range map[string]string{`"text"`: "give --token", "\"\xff": "DEL", "\"\x00": "DEL"} {
+		servers, i := embedded(t, 1)
+		put(t, "job", value, time.Hour, servers...)
+		assert.Contains(t, i.patiently(t, "release job --force --yes").err, cure)
+	}
+}
+
+func TestReleasingOurTokenTakesNoLookThatASilentNodeWouldDelay(t *testing.T) {
+	servers, i := embedded(t, 1)
+	put(t, "job", token, time.Hour, servers...)
+	var hasLooked atomic.Bool
+	failCommands(servers[0], func(args []string) bool {
+		if slices.Contains(args, wire.PermitName("job", 1)) {
+			hasLooked.Store(true)
+		}
+		return false
+	})
+	assert.Zero(t, i.patiently(t, "release job --token "+token).status)
+	assert.False(t, hasLooked.Load())
 }
 
 func TestForceFreesWhatPassesForALock(t *testing.T) {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
@@ -67,6 +68,10 @@ func TestAnOldDeclarationNeverCountsAfterARollback(t *testing.T) {
 	for client, clientOf := range clientsOfEndpoint {
 		for name, prepare := range map[string]func(*oldServer){
 			"prompt record":  func(*oldServer) {},
+			"no record, but an old replica": func(s *oldServer) {
+				s.Server().Del(failoverKey)
+				s.replicas = "id=7 age=900 idle=0 cmd=replconf\n"
+			},
 			"refused record": func(s *oldServer) { s.refuseRecord(-1) },
 			"late record": func(s *oldServer) { // in a pipeline of its own, so later replies can overtake it
 				s.Intercept(func(_ *server.Peer, args []string) bool {
@@ -126,4 +131,40 @@ func TestADeclarationOfANewPromotionCountsOnceARefusedRecordIsStored(t *testing.
 			})
 		})
 	}
+}
+
+func TestALockerThatMayOnlyReadTheRecordBelievesOneThatIsStoredLater(t *testing.T) {
+	for client, clientOf := range clientsOfEndpoint {
+		t.Run(client, func(t *testing.T) {
+			world.Run(t, 2, func(t *testing.T, w *world.World) {
+				var successor *oldServer
+				l, _ := switchToDeclared(w, clientOf, func(s *oldServer) { successor, s.deniesWrite = s, true })
+				time.Sleep(10 * time.Second)
+				_, err := l.TryAcquire(t.Context(), "orders", 10*time.Minute)
+				require.ErrorContains(t, err, "redlock-greeting*")
+
+				successor.Store(failoverKey, fmt.Sprintf("abcdef12 %.0f", time.Since(successor.started).Seconds()-1), 0)
+				_, err = l.Acquire(t.Context(), "orders", 10*time.Minute, redlock.Wait(5*time.Second))
+				require.NoError(t, err)
+			})
+		})
+	}
+}
+
+func TestAHolderStoresTheRecordAsSoonAsTheServerTakesWrites(t *testing.T) {
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		switchToDeclared(w, plainClientOf, func(s *oldServer) {
+			s.Intercept(func(c *server.Peer, args []string) bool {
+				isRefused := args[0] == "SET" && args[1] == failoverKey
+				if isRefused {
+					c.WriteError("NOREPLICAS Not enough good replicas to write.")
+				}
+				return isRefused
+			})
+		})
+		time.Sleep(5 * time.Second)
+		w.Nodes[1].Intercept(nil)
+		time.Sleep(time.Second)
+		require.NotEmpty(t, w.Nodes[1].Value(failoverKey))
+	})
 }

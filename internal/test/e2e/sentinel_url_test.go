@@ -171,7 +171,7 @@ func TestATimeoutNamesTheSentinelsForWhichItWaitsAndDoesNotBlameTheServer(t *tes
 	for begin := time.Now(); time.Since(begin) < 3*time.Second; time.Sleep(50 * time.Millisecond) {
 		_, err := l.TryAcquire(t.Context(), unused("key"), ampleTTL)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		require.ErrorContains(t, err, set.Sentinels()[1].Addr()+":")
+		require.ErrorContains(t, err, set.Sentinels()[1].Addr())
 		require.NotContains(t, err.Error(), "WithNodeTimeout")
 	}
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -218,16 +219,24 @@ func (c *conn) catchUp() handshake.Promotion {
 	if met.Unrecorded != nil && c.bridge != nil && c.bridge.link.IsCluster() {
 		return c.bridge.link.ClusterPromotion()
 	}
-	return c.node.promotions.CatchUp(met, c.node.askOrDrop)
+	return c.node.promotions.CatchUp(met, c.askEach, &c.node.dating)
 }
 
-// askOrDrop calls heed only if the server answers.
-func (n *Node) askOrDrop(args []any, heed func(wire.Value)) {
-	_ = n.Ask(args, n.Clock(), func(reply wire.Value, err error) {
-		if err == nil {
-			heed(reply)
+// askEach is a [handshake.SendFunc] that queues its commands behind the node's calls, one after the other. It fails if the
+// connection ends meanwhile, because the next one may lead to another server.
+func (c *conn) askEach(commands ...[]any) (replies []wire.Value, _ error) {
+	answers := make(chan Answer, 1)
+	for _, args := range commands {
+		if err := c.node.Submit(&newQuestion(args, func(a Answer) { answers <- a }).Call, c.node.Clock()); err != nil {
+			return replies, err
 		}
-	})
+		a := <-answers
+		if err := cmp.Or(a.Err, c.state().err); err != nil {
+			return replies, err
+		}
+		replies = append(replies, a.Reply)
+	}
+	return replies, nil
 }
 
 // awaitReleases gives the open calls a last moment if the connection has ended only because it has shown a new run. A release

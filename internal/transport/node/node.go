@@ -87,7 +87,8 @@ type Node struct {
 	suspects suspects       // with a bridge; see lane.go
 
 	promotions handshake.Promotions
-	asksPlain  atomic.Bool // see handshake.Greeter
+	dating     sync.WaitGroup // the goroutines of promotions.CatchUp
+	asksPlain  atomic.Bool    // see handshake.Greeter
 
 	wake   chan struct{} // 1 place; see rouse
 	exited chan struct{} // closed by the worker as its last act

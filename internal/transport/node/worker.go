@@ -304,6 +304,7 @@ func (w *worker) end() {
 	if w.client != nil {
 		w.client.Wait()
 	}
+	w.dating.Wait()
 }
 
 // look begins a turn of the worker: it reads the time, notices Stop, and drops expired debts.

@@ -8,11 +8,13 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -106,7 +108,10 @@ func (r *release) execute(ctx context.Context, s cli.Settings, l *redlock.Locker
 // releaseToken releases r.token if it holds the lock. A value that may be data is released even on a minority of the nodes,
 // because --force refuses it. Such a value is never resumed, since a Resume that fails may still give it an expiry.
 func (r *release) releaseToken(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
-	found, _ := findPermits(ctx, s, l, r.key) // if the nodes or the key are at fault, resume says so
+	var found permits
+	if !nodeset.IsToken(r.token) { // looking waits for a node that is silent
+		found, _ = findPermits(ctx, s, l, r.key) // if the nodes or the key are at fault, resume says so
+	}
 	for _, v := range found {
 		if slices.ContainsFunc(v.dataNodes(), func(n redlock.NodeState) bool { return n.Token == r.token }) {
 			isOther := func(h holding) bool { return h.token != r.token }
@@ -131,9 +136,12 @@ func (r *release) releaseToken(ctx context.Context, s cli.Settings, l *redlock.L
 func (r *release) refuseData(found permits) error {
 	for _, v := range found {
 		if data := v.dataNodes(); len(data) > 0 {
+			cure := "give --token with the value that redlock status --json shows"
+			if value := data[0].Token; value == "" || !utf8.ValidString(value) || strings.Contains(value, "\x00") {
+				cure = "delete its key with redis-cli DEL, because --token cannot take this value"
+			}
 			return cli.Exit(cli.ExitNo, fmt.Errorf("nothing was released: the value of %q on %s may be data, because %s; "+
-				"to free a lock there, give --token with the value that redlock status --json shows",
-				r.key, data[0].Node, cli.WhyData(r.key, data[0])))
+				"to free a lock there, %s", r.key, data[0].Node, cli.WhyData(r.key, data[0]), cure))
 		}
 	}
 	return nil

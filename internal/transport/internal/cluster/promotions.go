@@ -105,7 +105,7 @@ func (c *Cluster) datePromotion(ctx context.Context, p primary, heard clock.Inst
 		client = primary
 	}
 	send := func(commands ...[]any) ([]wire.Value, error) { return c.sender.SendBy(ctx, client, commands...) }
-	promotion, err := handshake.Promoted{Identity: p.id, Heard: heard, Key: key}.Date(send, c.showsPrimaries())
+	promotion, err := handshake.Promoted{Identity: p.id, Heard: heard, Key: key, Pulse: c.cfg.Pulse}.Date(send, c.showsPrimaries())
 	if err != nil {
 		return
 	}

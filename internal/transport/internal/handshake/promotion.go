@@ -3,6 +3,7 @@ package handshake
 import (
 	"errors"
 	"regexp"
+	"sync"
 	"sync/atomic"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -68,28 +69,19 @@ func (p *Promotions) Postpone(s Promoted) Promotion {
 	return provisional
 }
 
-// CatchUp returns the best date so far of a promotion. If that date is provisional and another try is due, CatchUp begins to read
-// the record through ask, and stores one if there is none.
-func (p *Promotions) CatchUp(met Promotion, ask func(args []any, heed func(wire.Value))) Promotion {
+// CatchUp returns the best date so far of a promotion. If that date is provisional and another try is due, CatchUp tries the record
+// through send, on a goroutine of group. A try is always due while the server refuses writes, as a new primary may until it has a
+// replica.
+func (p *Promotions) CatchUp(met Promotion, send SendFunc, group *sync.WaitGroup) Promotion {
 	latest := p.latest.Load()
 	if latest == nil || latest.ID != met.ID { // a trial connection has greeted another server
 		return met
 	}
-	if latest.Unrecorded != nil && p.IsDue.Swap(false) {
-		s := latest.server
-		learn := func(date Promotion) {
-			if p.latest.CompareAndSwap(latest, &datedServer{date, s}) && date.Unrecorded == nil {
+	if latest.Unrecorded != nil && (p.IsDue.Swap(false) || wire.RefusesWrites(latest.Unrecorded)) {
+		group.Go(func() {
+			date, err := latest.server.Date(send, true)
+			if err == nil && p.latest.CompareAndSwap(latest, &datedServer{date, latest.server}) && date.Unrecorded == nil {
 				p.Hurry()
-			}
-		}
-		ask([]any{"get", s.Key}, func(reply wire.Value) {
-			over := s.knownOver()
-			if recorded, ok := s.readRecord(reply); ok {
-				learn(recorded)
-			} else if reply.Err() != nil {
-				learn(s.dated(over, reply.Err()))
-			} else {
-				ask(s.record(over), func(stored wire.Value) { learn(s.dated(over, stored.Err())) })
 			}
 		})
 	}
@@ -155,5 +147,5 @@ var promotionCall = regexp.MustCompile(`(?m)^cmdstat_(replicaof|slaveof):calls=[
 
 // Promoted returns the server that has told this identity at heard.
 func (g *Greeter) Promoted(id *wire.Identity, heard clock.Instant) Promoted {
-	return Promoted{Identity: *id, Heard: heard, Key: g.Prefix + wire.FailoverKey}
+	return Promoted{Identity: *id, Heard: heard, Key: g.Prefix + wire.FailoverKey, Pulse: g.Pulse}
 }

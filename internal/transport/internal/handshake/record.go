@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -23,6 +24,7 @@ type Promoted struct {
 	wire.Identity
 	Heard clock.Instant // when it had told that
 	Key   string        // of its record
+	Pulse *pulse.Pulse
 }
 
 // Date reads the server's record, or else stores one. It takes up to three round trips, and fails only if the server does not
@@ -62,10 +64,11 @@ func (s Promoted) readRecord(reply wire.Value) (_ Promotion, ok bool) {
 	id := s.History
 	text, isOfThis := strings.CutPrefix(reply.Text, id+" ")
 	over, err := strconv.ParseInt(text, 10, 64)
-	if !isOfThis || err != nil || over < 0 || over > s.Uptime || s.mayBeCapped(over) {
+	elapsed := int64(s.Pulse.Moment().Clock.Since(s.Heard) / time.Second) // another Locker may have stored it meanwhile
+	if !isOfThis || err != nil || over < 0 || over-elapsed > s.Uptime || s.mayBeCapped(over) {
 		return Promotion{}, false
 	}
-	return s.dated(over, nil), true
+	return s.dated(min(over, s.Uptime), nil), true
 }
 
 // mayBeCapped reports whether a record may come from commit 02d1038b, which took no uptime for longer than wire.Oldest. On an older
