@@ -83,7 +83,7 @@ func (s *Set) silence() error {
 		return s.outage()
 	}
 	var faults wire.Faults
-	cure := "locks go on when half of the URL's Sentinels confirm it, or one that reaches most of its set"
+	cure := "locks go on when half of the URL's Sentinels confirm it; take any that are retired out of the URL"
 	for _, m := range s.given {
 		why := cmp.Or(m.err, errNoAnswer)
 		switch {
@@ -92,7 +92,7 @@ func (s *Set) silence() error {
 		case m.err != nil, m.owes(s.needed):
 		case s.mayNameSuccessor(m):
 			why = fmt.Errorf("names %s", m.named)
-		case s.peersToReach(m) > 0:
+		case !m.view.reaches(s.peersToReach(m)):
 			why = fmt.Errorf("answers, but must reach %d of its %d peers", s.peersToReach(m), m.view.peers.listed)
 			cure = "start those peers, or restore the network; only if they are gone for good, run SENTINEL RESET there"
 		}

@@ -27,7 +27,8 @@ const nodeTimeout = 200 * time.Millisecond
 // world is a Set with Sentinels in memory, in virtual time. Every primary answers a byte with that byte.
 type world struct {
 	*Set
-	t *testing.T
+	t          *testing.T
+	probeDelay time.Duration // set before the first dial
 
 	mu        sync.Mutex
 	sentinels map[string]*fake
@@ -99,7 +100,7 @@ func dialPrimary(context.Context, string, string) (net.Conn, error) {
 }
 
 func (w *world) identify(_ context.Context, addr string) Server {
-	time.Sleep(time.Millisecond)
+	time.Sleep(time.Millisecond + w.probeDelay)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if server, ok := w.servers[addr]; ok {

@@ -36,7 +36,7 @@ func (s *Set) noteTouch() {
 			continue
 		}
 		peers := m.view.peers
-		s.hasSeenFive = s.hasSeenFive || len(peers.replied) >= 4 && m.view.asked.Add(-maxSilence).Over(peers.reached(4))
+		s.hasSeenFive = s.hasSeenFive || m.view.reaches(4)
 		answeredAt := m.asked
 		if needed := s.peersToReach(m); needed > 0 {
 			answeredAt = clock.Earlier(answeredAt, peers.reached(needed))
@@ -83,6 +83,11 @@ func (s *Set) peersToReach(m *member) int {
 
 // isShort reports whether half of the URL may be less than half of the set. Each question then asks for the peers too.
 func (s *Set) isShort() bool { return len(s.given) <= 2 || len(s.given) <= 4 && s.hasSeenFive }
+
+// reaches reports whether the Sentinel was in touch with n peers when it gave this view.
+func (v view) reaches(n int) bool {
+	return n == 0 || n <= len(v.peers.replied) && v.asked.Add(-maxSilence).Over(v.peers.reached(n))
+}
 
 // peerList is what a Sentinel has told of the other Sentinels. It is zero if its user may not ask.
 type peerList struct {

@@ -61,12 +61,21 @@ func TestAHealthySetGoesOnHoweverManyDeadPeersItRemembers(t *testing.T) {
 	}
 }
 
-func TestFiveSentinelsThatHaveShrunkToThreeOutlastOneMoreAfterAReset(t *testing.T) {
+func TestASentinelThatHasForgottenOneOfFiveNeedsOnlyOnePeerAgain(t *testing.T) {
 	inWorld(t, 1, setOf(5), func(w *world) {
 		conn := w.connect("a")
-		w.change(func(f *fake) { f.forgets = []int{3, 4} }, 0)
+		w.change(func(f *fake) { f.forgets = []int{4} }, 0)
 		w.split(2)
 		require.Equal(w.t, time.Minute, use(conn, time.Minute))
+	})
+}
+
+func TestAFullURLOfFiveIsNotAskedForPeersWithEachQuestion(t *testing.T) {
+	inWorld(t, 5, setOf(5), func(w *world) {
+		conn := w.connect("a")
+		commands, questions := w.commandsTo(0), w.questionsTo(0)
+		require.Equal(w.t, 30*time.Second, use(conn, 30*time.Second))
+		require.Equal(w.t, w.questionsTo(0)-questions, w.commandsTo(0)-commands)
 	})
 }
 
@@ -110,6 +119,7 @@ func TestAFirstAnswerThatNamesAnotherServerCountsOnlyIfThatIsNoSuccessor(t *test
 		"a higher epoch":          {"1", "2", Server{Primary, "b"}, false},
 		"a lower epoch":           {"1", "0", Server{Primary, "b"}, true},
 		"no epochs":               {"", "", Server{Primary, "b"}, false},
+		"only our epoch":          {"1", "", Server{Primary, "b"}, false},
 		"only its epoch":          {"", "2", Server{Primary, "b"}, false},
 		"a server out of reach":   {"", "", Server{}, false},
 		"a replica":               {"", "", Server{Replica, "b"}, true},
@@ -121,6 +131,7 @@ func TestAFirstAnswerThatNamesAnotherServerCountsOnlyIfThatIsNoSuccessor(t *test
 				w.change(func(f *fake) { f.epoch = c.ours }, 0, 1)
 				w.change(func(f *fake) { f.down, f.names, f.epoch = false, "b", c.theirs }, 2)
 				w.setServer("b", c.b)
+				w.probeDelay = nodeTimeout / 2 // longer than a dial waits
 				conn, err := w.Dial(w.t.Context(), "tcp", "")
 				require.NoError(w.t, err)
 				defer func() { _ = conn.Close() }()
@@ -181,5 +192,21 @@ func TestATrialCountsTheSentinelsThatAreRememberedAndDead(t *testing.T) {
 		w.change(func(f *fake) { f.discreet = true }, 1)
 		trials := w.Try(w.t.Context())
 		require.Equal(w.t, [4]int{7, 4, 0, 0}, [4]int{trials[0].Remembered, trials[0].Dead, trials[1].Remembered, trials[1].Dead})
+	})
+}
+
+// The peer's latest reply is older than the Sentinel's own, so it expires first.
+func TestASentinelThatHangsIsNotSaidToLackItsPeers(t *testing.T) {
+	inWorld(t, 1, allNameA, func(w *world) {
+		conn := w.connect("a")
+		use(conn, time.Second)
+		w.change(hang, 0, 1, 2)
+		var err error
+		for ; err == nil; time.Sleep(10 * time.Millisecond) {
+			require.NoError(w.t, conn.SetReadDeadline(time.Now().Add(nodeTimeout)))
+			_, err = roundTrip(conn)
+		}
+		require.ErrorContains(w.t, err, "s0:1")
+		require.NotContains(w.t, err.Error(), "RESET")
 	})
 }
