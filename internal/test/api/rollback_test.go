@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,7 +68,7 @@ func (s *oldServer) refuseRecord(times int) {
 func TestAnOldDeclarationNeverCountsAfterARollback(t *testing.T) {
 	for client, clientOf := range clientsOfEndpoint {
 		for name, prepare := range map[string]func(*oldServer){
-			"prompt record":  func(*oldServer) {},
+			"prompt record": func(*oldServer) {},
 			"no record, but an old replica": func(s *oldServer) {
 				s.Server().Del(failoverKey)
 				s.replicas = "id=7 age=900 idle=0 cmd=replconf\n"
@@ -151,20 +152,43 @@ func TestALockerThatMayOnlyReadTheRecordBelievesOneThatIsStoredLater(t *testing.
 	}
 }
 
-func TestAHolderStoresTheRecordAsSoonAsTheServerTakesWrites(t *testing.T) {
+// A connection that is left in the client's pool still leads to the former primary, whose replica is old.
+func TestTheReplicasOfTheFormerPrimaryDoNotDateAPromotion(t *testing.T) {
 	world.Run(t, 2, func(t *testing.T, w *world.World) {
-		switchToDeclared(w, plainClientOf, func(s *oldServer) {
-			s.Intercept(func(c *server.Peer, args []string) bool {
-				isRefused := args[0] == "SET" && args[1] == failoverKey
-				if isRefused {
-					c.WriteError("NOREPLICAS Not enough good replicas to write.")
+		former, successor := newOldServer(w.Nodes[0]), newOldServer(w.Nodes[1]).promote("abcdef12")
+		former.leadWithoutFormerHistory(0).replicas = "id=7 age=900 idle=0 cmd=replconf\n"
+		leftOver := plainClientOf(w.Endpoints()[0])
+		t.Cleanup(func() { _ = leftOver.Close() })
+		l, switchTo := openSwitchable(w, func(e world.Endpoint) redis.UniversalClient {
+			client := plainClientOf(e)
+			client.AddHook(pipelineHook(func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
+				if !strings.HasPrefix(commands[0].String(), "client list") {
+					return send(ctx, commands)
 				}
-				return isRefused
-			})
+				pipe := leftOver.Pipeline()
+				_ = pipe.BatchProcess(ctx, commands...)
+				_, err := pipe.Exec(ctx)
+				return err
+			}))
+			return world.HiddenClient{UniversalClient: client}
 		})
-		time.Sleep(5 * time.Second)
-		w.Nodes[1].Intercept(nil)
-		time.Sleep(time.Second)
-		require.NotEmpty(t, w.Nodes[1].Value(failoverKey))
+		w.Hold(l, "held", 10*time.Minute)
+		switchTo(1)
+		time.Sleep(3 * time.Second)
+		require.NotEmpty(t, former.Commands("CLIENT list"))
+		require.Regexp(t, `^abcdef12 10\d\d$`, successor.Value(failoverKey))
 	})
+}
+
+func TestAHolderDoesNotKeepTryingARecordThatIsRefused(t *testing.T) {
+	for client, clientOf := range clientsOfEndpoint {
+		world.Run(t, 2, func(t *testing.T, w *world.World) {
+			switchToDeclared(w, clientOf, func(s *oldServer) { s.refuseRecord(-1) })
+			time.Sleep(5 * time.Second)
+			w.Nodes[1].Intercept(nil)
+			w.Nodes[1].Record()
+			time.Sleep(time.Minute)
+			require.Empty(t, w.Nodes[1].Commands(failoverKey), client)
+		})
+	}
 }

@@ -219,12 +219,15 @@ func (c *conn) catchUp() handshake.Promotion {
 	if met.Unrecorded != nil && c.bridge != nil && c.bridge.link.IsCluster() {
 		return c.bridge.link.ClusterPromotion()
 	}
-	return c.node.promotions.CatchUp(met, c.askEach, &c.node.dating)
+	return c.node.promotions.CatchUp(met, c.askServer, &c.node.dating)
 }
 
-// askEach is a [handshake.SendFunc] that queues its commands behind the node's calls, one after the other. It fails if the
-// connection ends meanwhile, because the next one may lead to another server.
-func (c *conn) askEach(commands ...[]any) (replies []wire.Value, _ error) {
+// askServer is a [handshake.SendFunc] whose commands all reach one server. Through a client, that takes a single pipeline. On a
+// socket, they are queued one after the other, and fail if the connection ends meanwhile.
+func (c *conn) askServer(commands ...[]any) (replies []wire.Value, _ error) {
+	if br := c.bridge; br != nil {
+		return br.link.Send(br.ctx, commands, nil)
+	}
 	answers := make(chan Answer, 1)
 	for _, args := range commands {
 		if err := c.node.Submit(&newQuestion(args, func(a Answer) { answers <- a }).Call, c.node.Clock()); err != nil {

@@ -105,8 +105,8 @@ func (r *release) execute(ctx context.Context, s cli.Settings, l *redlock.Locker
 	return r.releaseConfirmed(ctx, l, holders)
 }
 
-// releaseToken releases r.token if it holds the lock. A value that may be data is released even on a minority of the nodes,
-// because --force refuses it. Such a value is never resumed, since a Resume that fails may still give it an expiry.
+// releaseToken releases r.token if it holds the lock. A foreign value that may be data is released even on a minority of the
+// nodes, because --force refuses it. Such a value is never resumed, since a Resume that fails may still give it an expiry.
 func (r *release) releaseToken(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
 	var found permits
 	if !nodeset.IsToken(r.token) { // looking waits for a node that is silent

@@ -70,14 +70,13 @@ func (p *Promotions) Postpone(s Promoted) Promotion {
 }
 
 // CatchUp returns the best date so far of a promotion. If that date is provisional and another try is due, CatchUp tries the record
-// through send, on a goroutine of group. A try is always due while the server refuses writes, as a new primary may until it has a
-// replica.
+// through send, on a goroutine of group.
 func (p *Promotions) CatchUp(met Promotion, send SendFunc, group *sync.WaitGroup) Promotion {
 	latest := p.latest.Load()
 	if latest == nil || latest.ID != met.ID { // a trial connection has greeted another server
 		return met
 	}
-	if latest.Unrecorded != nil && (p.IsDue.Swap(false) || wire.RefusesWrites(latest.Unrecorded)) {
+	if latest.Unrecorded != nil && p.IsDue.Swap(false) {
 		group.Go(func() {
 			date, err := latest.server.Date(send, true)
 			if err == nil && p.latest.CompareAndSwap(latest, &datedServer{date, latest.server}) && date.Unrecorded == nil {
