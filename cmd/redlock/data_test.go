@@ -59,9 +59,8 @@ func TestForceSparesWhatMayBeDataAndItsValueFreesIt(t *testing.T) {
 				assert.Equal(t, test.ttl == 0, servers[0].TTL(test.key) == 0)
 
 				got := i.run(t, "release", test.key, "--token", test.value, "--node-timeout", "5s")
-				if test.value == token && nodes == 1 { // our token is resumed, which fails on a minority, but lets it expire
-					assert.Equal(t, cli.ExitNo, got.status)
-					require.Eventually(t, func() bool { return servers[0].TTL(test.key) > 0 }, roletest.Patience, time.Millisecond)
+				if test.value == token && nodes == 1 && got.status == cli.ExitNo {
+					require.Positive(t, servers[0].TTL(test.key), "a Resume that has reached the node has given it an expiry")
 					return
 				}
 				assert.Zero(t, got.status, got.err)

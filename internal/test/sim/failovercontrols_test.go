@@ -13,7 +13,7 @@ var failoverControls = []control{
 	}}},
 	{name: "the record of a former failover counts", rule: OneHolder, episode: "lossy failover", mutations: []mutation{{
 		"internal/transport/internal/handshake/record.go",
-		`text, isOfThis := strings.CutPrefix(reply.Text, id+" ")`,
+		`text, isOfThis := strings.CutPrefix(reply.Text, s.History+" ")`,
 		`_, text, isOfThis := strings.Cut(reply.Text, " ")`,
 	}}},
 	{name: "each Locker dates a failover anew", rule: FreeIsGranted, episode: "lossy failover", mutations: []mutation{{

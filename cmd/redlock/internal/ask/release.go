@@ -105,17 +105,14 @@ func (r *release) execute(ctx context.Context, s cli.Settings, l *redlock.Locker
 	return r.releaseConfirmed(ctx, l, holders)
 }
 
-// releaseToken releases r.token if it holds the lock. A foreign value that may be data is released even on a minority of the
-// nodes, because --force refuses it. Such a value is never resumed, since a Resume that fails may still give it an expiry.
+// releaseToken releases r.token if it holds the lock. A value that may be data is released even on a minority of the nodes,
+// because --force refuses it. A foreign value is looked for first, since a Resume that fails may still give it an expiry. Our
+// own token is looked for last, because the look waits for a node that is silent.
 func (r *release) releaseToken(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
-	var found permits
-	if !nodeset.IsToken(r.token) { // looking waits for a node that is silent
-		found, _ = findPermits(ctx, s, l, r.key) // if the nodes or the key are at fault, resume says so
-	}
-	for _, v := range found {
-		if slices.ContainsFunc(v.dataNodes(), func(n redlock.NodeState) bool { return n.Token == r.token }) {
-			isOther := func(h holding) bool { return h.token != r.token }
-			return r.releaseConfirmed(ctx, l, slices.DeleteFunc(holdings(v.state), isOther))
+	isOurs := nodeset.IsToken(r.token)
+	if !isOurs {
+		if data := r.findAsData(ctx, s, l); data != nil {
+			return r.releaseConfirmed(ctx, l, data)
 		}
 	}
 	ttl := max(minReleaseTTL, 2*s.NodeTimeout) // the library takes none below the node timeout,
@@ -126,10 +123,25 @@ func (r *release) releaseToken(ctx context.Context, s cli.Settings, l *redlock.L
 	switch {
 	case err == nil:
 		err = lock.Release(ctx)
+	case errors.Is(err, redlock.ErrLost) && isOurs:
+		if data := r.findAsData(ctx, s, l); data != nil {
+			return r.releaseConfirmed(ctx, l, data)
+		}
 	case errors.Is(err, redlock.ErrLost) && strings.HasSuffix(r.token, cli.Ellipsis):
 		return cli.Exit(cli.ExitNo, errors.New("this token seems to be shortened; redlock status --json shows all of it"))
 	}
 	return r.report(holding{token: r.token}, err)
+}
+
+// findAsData returns where r.token is stored, if it may be data on any node, and otherwise nil.
+func (r *release) findAsData(ctx context.Context, s cli.Settings, l *redlock.Locker) []holding {
+	found, _ := findPermits(ctx, s, l, r.key) // if the nodes or the key are at fault, resume says so
+	for _, v := range found {
+		if slices.ContainsFunc(v.dataNodes(), func(n redlock.NodeState) bool { return n.Token == r.token }) {
+			return slices.DeleteFunc(holdings(v.state), func(h holding) bool { return h.token != r.token })
+		}
+	}
+	return nil
 }
 
 // refuseData returns an error if the value of any permit on any node may be data.

@@ -64,7 +64,7 @@ func withHandOver(t *testing.T, test func(t *testing.T, h *handOver)) {
 		h.client.AddHook(hook.Pipeline(h.announce))
 		sender := &pipeline.Sender{Client: h.client, Timeout: time.Second, Pulse: pulse.New(clock.Now), Returned: func(int) {}}
 		h.Cluster = New(Config{
-			Greeter: handshake.Greeter{Pulse: sender.Pulse, Release: wire.ScriptOf("return 0")},
+			Greeter: handshake.Greeter{Pulse: sender.Pulse, Release: wire.ScriptOf("return 0"), Promotions: &handshake.Promotions{Hurry: func() {}}},
 			Timeout: time.Second, Clock: clock.Now, Dates: new(slotdate.Book), Memory: new(eviction.Book), Life: t.Context(),
 			CheckPeriod: time.Second, MaxBusy: 10, MaxPatience: 500 * time.Millisecond, KnownRun: func() string { return "" },
 		}, sender)

@@ -61,8 +61,7 @@ func orRefusal(replies []wire.Value, err error) ([]wire.Value, error) {
 
 // readRecord returns the promotion as a record dates it. ok is false unless the reply is a record of this promotion.
 func (s Promoted) readRecord(reply wire.Value) (_ Promotion, ok bool) {
-	id := s.History
-	text, isOfThis := strings.CutPrefix(reply.Text, id+" ")
+	text, isOfThis := strings.CutPrefix(reply.Text, s.History+" ")
 	over, err := strconv.ParseInt(text, 10, 64)
 	elapsed := int64(s.Pulse.Moment().Clock.Since(s.Heard) / time.Second) // another Locker may have stored it meanwhile
 	if !isOfThis || err != nil || over < 0 || over-elapsed > s.Uptime || s.mayBeCapped(over) {
