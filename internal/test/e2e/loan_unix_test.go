@@ -12,8 +12,8 @@ import (
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
+// This test is not parallel, because a process that other tests keep busy measures a round trip for which no connection is lent.
 func TestALoneCallerOfARealServerCarriesItsCalls(t *testing.T) {
-	t.Parallel()
 	l := openURLs(t, redistest.URLs(redistest.ForTest(t, 1)))
 	for begin := time.Now(); seam.LayersOf(l).Nodes.Node(0).Stats().Carried < 100; {
 		require.Less(t, time.Since(begin), soon)
