@@ -171,7 +171,8 @@ func TestATimeoutNamesTheSentinelsForWhichItWaitsAndDoesNotBlameTheServer(t *tes
 	for begin := time.Now(); time.Since(begin) < 3*time.Second; time.Sleep(50 * time.Millisecond) {
 		_, err := l.TryAcquire(t.Context(), unused("key"), ampleTTL)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		require.ErrorContains(t, err, set.Sentinels()[1].Addr())
+		// One Sentinel may have answered just in time for the reply that is waiting. The first is in the node's name anyway.
+		require.Regexp(t, set.Sentinels()[1].Addr()+"|"+set.Sentinels()[2].Addr(), err.Error())
 		require.NotContains(t, err.Error(), "WithNodeTimeout")
 	}
 }
