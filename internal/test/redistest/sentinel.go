@@ -33,7 +33,7 @@ type SentinelSet struct {
 	crashed          time.Time
 }
 
-// SentinelSetForTest starts a set like ForTest, and returns when every sentinel knows all its members.
+// SentinelSetForTest starts a set like ForTest, and returns when every sentinel knows all its members, and has reached a peer.
 func SentinelSetForTest(tb testing.TB) *SentinelSet {
 	tb.Helper()
 	return startSentinelSet(tb, nil)
@@ -58,7 +58,23 @@ func startSentinelSet(tb testing.TB, site *Site) *SentinelSet {
 	s.firstConfig = config
 	s.awaitState(s.sentinels, "num-slaves", "1")
 	s.awaitState(s.sentinels, "num-other-sentinels", fmt.Sprint(sentinelCount-1))
+	for _, sentinel := range s.sentinels {
+		await(tb, "a sentinel to reach a peer", sentinel.reachesPeer)
+	}
 	return s
+}
+
+// reachesPeer fails until another sentinel has answered a ping. A sentinel lists a peer from its first hello on, and connects later.
+func (m *member) reachesPeer() error {
+	peers := redis.NewMapStringStringSliceCmd(context.Background(), "sentinel", "sentinels", setName)
+	if err := m.client.Process(context.Background(), peers); err != nil {
+		return err
+	}
+	hasAnswered := func(peer map[string]string) bool { return peer["flags"] == "sentinel" && peer["last-ping-sent"] == "0" }
+	if !slices.ContainsFunc(peers.Val(), hasAnswered) {
+		return fmt.Errorf("%s lists %v", m.server.Addr(), peers.Val())
+	}
+	return nil
 }
 
 // Options returns new options for a client of the set.
