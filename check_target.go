@@ -38,20 +38,20 @@ func (t checkTarget) Put(ctx context.Context, args ...any) (await func() check.A
 		answered <- check.Answer{Reply: reply.Any(), Err: err, Repeated: repeated, Sent: sent, Heard: t.set.Now()}
 	})
 	return func() check.Answer {
-		a := t.await(ctx, answered)
+		a := t.await(ctx, wire.FirstKey(args), answered)
 		a.Unsent = !taken
 		return a
 	}
 }
 
-func (t checkTarget) await(ctx context.Context, answered <-chan check.Answer) check.Answer {
+func (t checkTarget) await(ctx context.Context, key string, answered <-chan check.Answer) check.Answer {
 	if a, inTime := pulse.Receive(ctx, t.set.Pulse, t.node.Timeout, answered); inTime {
 		return a
 	}
 	if ctx.Err() != nil {
 		return check.Answer{Err: check.ErrSlow, Heard: t.set.Now()}
 	}
-	timeout := t.node.BlameSentinels(wire.NoAnswerWithin(t.node.Timeout))
+	timeout := t.node.Blame(key, wire.NoAnswerWithin(t.node.Timeout))
 	return check.Answer{Err: t.node.LookUps.Explain(timeout), Heard: t.set.Now()}
 }
 

@@ -180,7 +180,7 @@ func (l *Locker) describe(keys []string, f *lease.Failure) *QuorumError {
 		e.Nodes = make([]NodeError, len(f.Reasons))
 	}
 	for i, reason := range f.Reasons {
-		e.Nodes[i] = NodeError{Node: l.nodes.Node(i).Name, Err: l.nodes.Node(i).BlameSentinels(reason)}
+		e.Nodes[i] = NodeError{Node: l.nodes.Node(i).Name, Err: l.nodes.Node(i).Blame(f.Key, reason)}
 		if e.class == ErrNoQuorum && l.nodes.Node(i).Stats().DownFor > f.Elapsed {
 			e.wereDown = append(e.wereDown, e.Nodes[i].Node)
 		}
@@ -217,7 +217,7 @@ func (l *Locker) requestError(q *request, f *lease.Failure) *QuorumError {
 		standing := l.nodes.Guard.Judge(i, q.forGuard(), now)
 		if wasYoung || e.lasts > 0 && standing.IsWithheld() && l.isOutdated(n.Err, i) {
 			why := cmp.Or[error](standing.Err(), guard.WithheldError{Reason: errWasWithheld})
-			if refusal := l.nodes.Node(i).Stats().Refusing; refusal != nil && standing.IsWithheld() { // it may outlast the pause
+			if refusal := l.nodes.Node(i).Refusal(); refusal != nil && standing.IsWithheld() { // it may outlast the pause
 				why = guard.WithheldError{Reason: fmt.Errorf("%w, and it has refused the latest locks: %w", why, refusal)}
 			}
 			e.Nodes[i].Err = why

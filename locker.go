@@ -66,7 +66,7 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 	if err != nil {
 		return nil, err
 	}
-	endpoints, err := transport.FromURLs(urls, cfg.nodeTimeout, cfg.urgentTimeout(), cfg.tls, cfg.secrets)
+	endpoints, err := transport.FromURLs(urls, cfg.nodeTimeout, cfg.tls, cfg.secrets)
 	if err != nil {
 		return nil, err
 	}

@@ -174,7 +174,8 @@ func (l *Locker) hooksOf(n *nodeset.Node) (h nodeset.Hooks) {
 		switch {
 		case run == 1:
 		case n.IsCluster(): // the node's name is only its first address, whose server may be healthy
-			o.log.Warn("redlock: a primary of this Cluster restarted or failed over: it may have lost keys", "node", n.Name)
+			o.log.Warn("redlock: a primary of this Cluster restarted or failed over: it may have lost keys",
+				"node", n.Name, "change", n.Identity().Change)
 		case n.Identity().Replaced:
 			o.log.Warn("redlock: node failed over or restarted: it may have lost keys", "node", n.Name)
 		default:
@@ -195,6 +196,13 @@ func (l *Locker) hooksOf(n *nodeset.Node) (h nodeset.Hooks) {
 			o.log.Warn("redlock: node down", "node", n.Name, "error", err)
 		} else {
 			o.log.Info("redlock: node up", "node", n.Name, "down", down)
+		}
+	}
+	h.LogPrimary = func(addr string, err error, down time.Duration) {
+		if err != nil {
+			o.log.Warn("redlock: a primary of this Cluster is down", "node", n.Name, "primary", addr, "error", err)
+		} else {
+			o.log.Info("redlock: a primary of this Cluster is up", "node", n.Name, "primary", addr, "down", down)
 		}
 	}
 	h.Moved = func(host string) {

@@ -3,7 +3,9 @@ package redlock
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
@@ -207,6 +209,11 @@ type NodeStats struct {
 	// NoSentinel says why no Sentinel of a redis+sentinel:// URL names the primary, and is "" otherwise. The node is then
 	// not Up, or will not be after its next command.
 	NoSentinel string
+
+	// PrimariesDown is how many primaries of a Cluster are not up, and Primaries names each with its error. The node itself
+	// stays Up while another primary works.
+	PrimariesDown int
+	Primaries     string
 }
 
 // Cause names the reason for Err in one word, as a label for metrics: auth, permission, replica, full,
@@ -271,6 +278,7 @@ func statsOf(n *nodeset.Node) NodeStats {
 		Restarts: max(0, int(n.Identity().Runs)-1), LostTime: n.LostTime(),
 		Polling: textOf(n.Listener.Polling()), Unguarded: textOf(n.Unguarded()),
 	}
+	stats.PrimariesDown, stats.Primaries = len(s.Primaries), strings.ReplaceAll(textOf(errors.Join(s.Primaries...)), "\n", "; ")
 	if n.Sentinels != nil {
 		stats.NoSentinel = textOf(n.Sentinels.Err())
 	}

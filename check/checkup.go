@@ -133,15 +133,6 @@ func (c *checkup) isWholeCluster() bool {
 	return ok && n.IsCluster()
 }
 
-// putDelete deletes a key without a script. Servers tag DEL as a command for several shards, and a ClusterClient that follows
-// such tags refuses the whole pipeline, including the locks in it. So the key of a Cluster is made to expire at once.
-func (c *checkup) putDelete(key string) func() Answer {
-	if c.isWholeCluster() {
-		return c.put("pexpire", key, 0)
-	}
-	return c.put("del", key)
-}
-
 // lost returns why there is no answer at all, nil if there is one.
 func (a Answer) lost() error {
 	if a.Err == nil || wire.IsReply(a.Err) {
@@ -208,10 +199,7 @@ func (c *checkup) tryRecord() error {
 	if c.Replicas <= 0 && !c.wasPromoted || c.settings.GuardOff {
 		return nil
 	}
-	record, list := c.ask("get", c.settings.Prefix+wire.FailoverKey), Answer{}
-	if !c.isWholeCluster() { // a ClusterClient may refuse the command, and with it the locks in its pipeline
-		list = c.ask("client", "list", "type", "slave")
-	}
+	record, list := c.ask("get", c.settings.Prefix+wire.FailoverKey), c.ask("client", "list", "type", "slave")
 	c.record, c.replicaList = record.Err, list.Err
 	return cmp.Or(record.lost(), list.lost())
 }
@@ -299,7 +287,7 @@ func (c *checkup) tryKey() error {
 		gone = true
 		return nil
 	}
-	del := c.putDelete(key)()
+	del := c.put("del", key)()
 	gone = del.Err == nil
 	return del.lost()
 }

@@ -33,7 +33,7 @@ func (c *checkup) tryReader(key string) *readerTrial {
 		c.put("zrange", wire.ListName(key), 0, 0),
 		c.put("zscore", wire.ListName(key), "nobody"),
 		c.put("pexpire", wire.ReservationName(key, 0), wire.ReservationTTL.Milliseconds()), // the key does not exist
-		c.putDelete(key), c.putDelete(wire.ReadersName(key)), // in case the release is refused
+		c.put("del", key), c.put("del", wire.ReadersName(key)), // in case the release is refused
 	}
 	return r
 }

@@ -22,7 +22,7 @@ const mayDryRun = "return redis.acl_check_cmd('acl', 'dryrun', 'default', 'set')
 
 // tryReplay asks whether the user default may write a lock, if that matters and our user may ask.
 func (c *checkup) tryReplay() error {
-	if !c.replaysAsDefault || c.isWholeCluster() { // a ClusterClient may refuse the command, and with it the locks in its pipeline
+	if !c.replaysAsDefault {
 		return nil
 	}
 	may := c.ask("eval", mayDryRun, 0)

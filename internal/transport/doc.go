@@ -16,8 +16,8 @@
 // The others are in internal, where only this layer can import them. Each imports only those below it:
 //
 //	listener   wake-ups for waiters
-//	opaque     a client that hides its connections, as one server
 //	cluster    the primaries of a Cluster, as one server
+//	opaque     a client that hides its connections, as one server
 //	sentinel   the primary of a Sentinel set
 //	handshake  dial, log in and greet
 //	pipeline   commands through go-redis, and the errors and panics of hooks

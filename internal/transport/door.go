@@ -29,19 +29,16 @@ type Commander interface {
 	Owe(d node.Debt)
 	OweAgain(d node.Debt)
 
-	// These change a waiting list. Their commands may get lost, which only delays a waiter.
-	Withdraw(key, channel string)
-	WakeNext(key, token string, wake wire.Wake)
-	Tell(args []any)
-
 	Watch(on bool)   // while on, the server is asked twice a second whether it has restarted
 	RefreshRole()    // the server is asked for its role and code, unless it was within the last second
-	Ended() uint32   // how many connections have ended or stalled; once the number grows, earlier votes must not count
+	Ended() uint32   // how many connections have ended or stalled; once it grows, or node.Answer.Via ends, earlier votes must not count
 	Opaque() bool    // a go-redis client hides its connections, so the server may restart without a change in [Commander.Ended]
 	IsCluster() bool // the node is a Cluster, so one key can fail or be lost while keys on other shards work
 
 	Introduced() bool               // the first attempt to connect is over, successful or not
 	Answers(now clock.Instant) bool // the node is up, does not reject every acquire, and is neither overdue nor late
+	Fault() error                   // why it is down, or nil; a Cluster is down only if all its primaries are
+	Refusal() error                 // the error that every acquire and renewal gets, or nil
 	HasRefused() bool               // it has rejected an acquire or a renewal, and has taken no write since
 	RoundTrip() time.Duration       // a moving average of the round-trip time; 0 before the first reply
 	Health() error                  // why the node is not up, or nil; it is for reports, and not for choosing a gate

@@ -1,13 +1,15 @@
 package transport
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/transport/internal/cluster"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
 	"github.com/redlock-go/redlock/internal/transport/internal/listener"
 	"github.com/redlock-go/redlock/internal/transport/internal/lookup"
@@ -26,7 +28,7 @@ type Node struct {
 	SentinelWait time.Duration   // how long the client waits for a hung Sentinel, if it is a go-redis failover client
 
 	// The owner must close these after Stop. Each may be nil.
-	OwnClient  io.Closer // the node's client or Sentinels; closing it may block
+	OwnClient  io.Closer // the node's Sentinels; closing them may block
 	Subscriber io.Closer // the client that was made for the listener
 }
 
@@ -36,40 +38,83 @@ type Hooks struct {
 	Wake    func(message string) // a wake-up has arrived
 	Missed  func()               // wake-ups may have been lost
 	Polling func(cause error)    // the node cannot wake waiters; called once
+
+	LogPrimary func(addr string, err error, down time.Duration) // Log for one of a Cluster's several primaries
 }
 
 // NewNode creates a node and its listener, but starts neither. The listener receives wake-ups on channel until ctx ends.
 func (e Endpoint) NewNode(ctx context.Context, options node.Options, channel string, hooks Hooks) Node {
-	lookUps := cmp.Or(e.lookUps, new(lookup.Watcher))
+	lookUps := new(lookup.Watcher)
 	n := Node{LookUps: lookUps, SentinelWait: e.sentinelWait()}
 	options.Hooks, options.Explain = hooks.Hooks, lookUps.Explain
 	if e.sentinels != nil {
 		n.Sentinels, n.OwnClient = e.sentinels, e.sentinels
 		options.Explain = func(err error) error { return lookUps.Explain(e.sentinels.Explain(err)) }
 	}
-	var commander *node.Node
-	subscriber := e.Client
-	if e.Client != nil {
-		commander = node.Over(options, e.Client)
-		if e.ownsClient {
-			n.OwnClient = e.Client
-		}
+	l := &listener.Listener{
+		Options: options, Ctx: handshake.Subscribing(ctx), Channel: channel, Wake: hooks.Wake, Missed: hooks.Missed, Polls: hooks.Polling,
+	}
+	if e.cluster != nil {
+		c := e.newCluster(options, hooks, lookUps)
+		n.Commander, l.Node = c, c
+		l.Client = func(channel string) (listener.Subscriber, error) { return c.Subscriber(channel) }
 	} else {
-		subscriber = handshake.NewSubscriber(e.Settings)
-		n.Subscriber = subscriber
-		e.Settings.Dialer = lookUps.Watch(e.Settings.Dialer)
-		if e.follows != nil {
-			commander = node.Beside(options, e.Settings, e.follows)
-		} else {
-			commander = node.Open(options, e.Settings)
+		server, subscriber := e.newServer(options, lookUps)
+		n.Commander, l.Node = server, server
+		l.Client = func(string) (listener.Subscriber, error) {
+			if tracked := server.TrackedClient(); tracked != nil && server.Opaque() {
+				return tracked, nil
+			}
+			return subscriber, nil
+		}
+		if e.Client == nil {
+			n.Subscriber = subscriber
 		}
 	}
-	n.Commander, n.Options = commander, options
-	n.Listener = &listener.Listener{
-		Node: commander, Client: subscriber, Ctx: handshake.Subscribing(ctx), Channel: channel,
-		Wake: hooks.Wake, Missed: hooks.Missed, Polls: hooks.Polling,
-	}
+	n.Options, n.Listener = options, l
 	return n
+}
+
+func (e Endpoint) newServer(options node.Options, lookUps *lookup.Watcher) (_ *node.Node, subscriber redis.UniversalClient) {
+	if e.Client != nil {
+		return node.Over(options, e.Client), e.Client
+	}
+	subscriber = handshake.NewSubscriber(e.Settings)
+	e.Settings.Dialer = lookUps.Watch(e.Settings.Dialer)
+	if e.follows != nil {
+		return node.Beside(options, e.Settings, e.follows), subscriber
+	}
+	return node.Open(options, e.Settings), subscriber
+}
+
+func (e Endpoint) newCluster(options node.Options, hooks Hooks, lookUps *lookup.Watcher) *cluster.Cluster {
+	cfg := *e.cluster
+	cfg.Options, cfg.LogPrimary = options, hooks.LogPrimary
+	cfg.Settings = func(addr string) *redis.Options {
+		settings := e.cluster.Settings(addr)
+		settings.Dialer = lookUps.Watch(settings.Dialer)
+		return settings
+	}
+	return cluster.New(cfg)
+}
+
+// Withdraw takes a channel off the waiting list of a key. Like WakeNext and Tell, it may get lost, which only delays a waiter.
+func (n *Node) Withdraw(key, channel string) { _ = n.Submit(node.Withdrawal(key, channel), n.Clock()) }
+
+// WakeNext wakes the first waiter in the list of a key. Nobody has the token.
+func (n *Node) WakeNext(key, token string, wake wire.Wake) {
+	_ = n.Submit(node.Waking(key, token, wake), n.Clock())
+}
+
+// Tell sends another command about a waiting list, in order with those of Withdraw.
+func (n *Node) Tell(args []any) { _ = n.Submit(node.Telling(args), n.Clock()) }
+
+// Blame adds to an error about a key which server of the node has caused it, if the node has several.
+func (n *Node) Blame(key string, err error) error {
+	if c, ok := n.Commander.(*cluster.Cluster); ok {
+		return c.Blame(key, err)
+	}
+	return n.BlameSentinels(err)
 }
 
 // BlameSentinels adds to a timeout for which Sentinels the node is waiting. It returns any other error as it is.

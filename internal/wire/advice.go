@@ -73,7 +73,7 @@ func FreeConnections() error {
 const isReplica = "this node is a replica: give the address of its primary, unless a failover is under way"
 
 // certificateAdvice returns what to do about an error of TLS, or nil. It goes by the words of crypto/tls, because the error of a
-// Sentinel or of a Cluster's primary has lost its type.
+// Sentinel has lost its type.
 func certificateAdvice(text string) error {
 	hasExpired := strings.Contains(text, "x509: certificate has expired")
 	switch {
@@ -91,22 +91,13 @@ func certificateAdvice(text string) error {
 	return nil
 }
 
-// A Cluster poses as one server, so it tells of the faults of a primary in replies that begin like this. A reply is only
-// text, so it has the words of a [Fact] in place of the fact.
-const (
-	PrimaryDown   = "CLUSTERDOWN the primary of slot"
-	PrimaryPaused = "TRYAGAIN the key's primary"
-)
-
 // advice says what to do about a reply that begins with the prefix. [adviceFor] has the advice that depends on the reader.
 var advice = []struct{ prefix, text string }{
 	{"READONLY", isReplica},
 	{"MASTERDOWN", isReplica},
 	{"NOREPLICAS", "the node takes no writes until min-replicas-to-write replicas are connected: check them"},
 	{"CROSSSLOT", "this node is a cluster: give the keys of one lock the same {tag} wherever they are locked, or use independent nodes"},
-	{PrimaryDown, "check that server, and the network between it and this machine"},
 	{"CLUSTERDOWN", "this node belongs to a cluster that lacks a primary: wait for its failover, repair it, or give independent nodes"},
-	{PrimaryPaused, "as during a failover or CLIENT PAUSE"},
 	{"TRYAGAIN", "the cluster is moving the slot of this key"},
 	{"wrong number of arguments for 'auth'", "the node has no users: give only a password"},
 	{deniesDatabase, "list this database with the user's other ones, as in ACL SETUSER name db=0,2"},

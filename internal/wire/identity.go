@@ -49,6 +49,15 @@ type Identity struct {
 	// such date. Promoted is then provisional, and may be years too late.
 	Recorded   clock.Instant
 	Unrecorded error
+
+	Change Change // zero unless a Cluster poses as this server, and has had another run before
+}
+
+// Change says how a Cluster's primaries differ from those of its former run.
+type Change struct {
+	Text       string        // for people, as in "10.0.0.1:7000 has restarted"
+	IsReplaced bool          // a primary has failed over, joined or left, so no uptime dates the change
+	After      clock.Instant // no key was lost before then
 }
 
 // ServerMode is the kind of a server.

@@ -113,15 +113,6 @@ func Redact(err error) error {
 	return err
 }
 
-// RedactUnknown is for a client that may pass off a refused login as the reply to a command. It keeps
-// the text of an error only if there is advice for it, or if it names a line of a script, which no login runs.
-func RedactUnknown(v Value) Value {
-	if err := v.Err(); err != nil && Explain(err) == err && !strings.Contains(v.Text, "@user_script:") {
-		v.Text = cutAfter(knownWording, v.Text)
-	}
-	return v
-}
-
 func cutAfter(keep *regexp.Regexp, text string) string {
 	match := keep.FindStringIndex(text)
 	if match == nil || match[1] == len(text) {

@@ -6,9 +6,6 @@ import (
 	"strings"
 )
 
-// ClusterRefuses begins the error with which a cluster that poses as one server refuses INFO.
-const ClusterRefuses = "the cluster refuses "
-
 var (
 	// passingCause matches the errors that depend on the state of a server or of a login.
 	passingCause = regexp.MustCompile(
@@ -18,10 +15,9 @@ var (
 	writeCause = regexp.MustCompile(`^(MISCONF|NOREPLICAS|OOM)\b`)
 
 	// keyCause matches the errors that depend on the key of a command.
-	keyCause = regexp.MustCompile(
-		`^(WRONGTYPE|CROSSSLOT|` + PrimaryDown + `|TRYAGAIN|FENCEFULL)\b|permissions to access|can't access`)
+	keyCause = regexp.MustCompile(`^(WRONGTYPE|CROSSSLOT|TRYAGAIN|FENCEFULL)\b|permissions to access|can't access`)
 
-	// aclCause matches the refusals of an ACL, also where a Cluster that poses as one server quotes them.
+	// aclCause matches the refusals of an ACL.
 	aclCause = regexp.MustCompile(`(?i)\bNOPERM\b|ACL failure in script|the user executing the script can't`)
 
 	// argumentCause matches the errors of a server that knows a command, but not its arguments.
@@ -32,7 +28,7 @@ var (
 		`^NOPERM\b`, `ACL failure in script`, `the user executing the script can't`,
 		`(unknown|unsupported|invalid) (\w+ )?(command|subcommand|section)`,
 		`disabled`, `not (support|allow|enabled|implemented)`, `command.* not available`,
-		`wrong number of arguments`, `syntax error`, `^` + ClusterRefuses,
+		`wrong number of arguments`, `syntax error`,
 	}, "|"))
 )
 
@@ -60,21 +56,9 @@ func DeniesKey(err error) bool {
 func DeniesCommand(err error) bool { return replyMatches(err, aclCause) && !IsAboutKey(err) }
 
 // LacksInfo reports whether err, the answer to a question who a node is, says in any wording that INFO is renamed or turned off.
-// That is not so if the server only lacks a section, as miniredis does, or if a Cluster refuses another step of its discovery.
+// That is not so if the server only lacks a section, as miniredis does.
 func LacksInfo(err error) bool {
-	if !IsLasting(err) || IsAboutKey(err) || replyMatches(err, argumentCause) {
-		return false
-	}
-	step, isOfCluster := strings.CutPrefix(err.Error(), ClusterRefuses)
-	return !isOfCluster || strings.HasPrefix(step, "INFO:")
-}
-
-// RightToIdentify returns the ACL rule that ends the denial of a question who a node is.
-func RightToIdentify(denial error) string {
-	if strings.HasPrefix(denial.Error(), ClusterRefuses+"CLUSTER SLOTS") {
-		return "+cluster|slots"
-	}
-	return "+info"
+	return IsLasting(err) && !IsAboutKey(err) && !replyMatches(err, argumentCause)
 }
 
 // CrossesSlots reports whether err says that the keys of a command lie in different slots.

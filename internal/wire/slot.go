@@ -19,7 +19,15 @@ func Slot(key string) int {
 	}
 	var sum uint16
 	for i := range len(key) {
-		sum ^= uint16(key[i]) << 8
+		sum = sum<<8 ^ crcTable[byte(sum>>8)^key[i]]
+	}
+	return int(sum) % Slots
+}
+
+// crcTable has the CRC-16 of each byte.
+var crcTable = func() (table [256]uint16) {
+	for i := range table {
+		sum := uint16(i) << 8
 		for range 8 {
 			overflows := sum&0x8000 != 0
 			sum <<= 1
@@ -27,9 +35,10 @@ func Slot(key string) int {
 				sum ^= 0x1021
 			}
 		}
+		table[i] = sum
 	}
-	return int(sum) % Slots
-}
+	return table
+}()
 
 // KeyIn returns the smallest number that lies in a slot if it is used as a key.
 func KeyIn(slot int) string { return strconv.Itoa(int(smallestKeys()[slot])) }
@@ -48,33 +57,39 @@ var smallestKeys = sync.OnceValue(func() *[Slots]int32 {
 	return &keys
 })
 
-// KeysOf returns the keys of a SET, GET, EXISTS, PTTL or script call, and nil for other commands.
+// KeysOf returns the keys of any command that we send.
 func KeysOf(command []any) (keys []string) {
-	var args []any
-	switch command[0] {
-	case "set", "get", "exists", "pttl":
-		args = command[1:2]
-	case "eval", "evalsha":
-		numKeys := command[2].(int)
-		args = command[3:][:numKeys]
-	}
-	for _, key := range args {
+	first, count := keysIn(command)
+	for _, key := range command[first:][:count] {
 		keys = append(keys, key.(string))
 	}
 	return keys
 }
 
-// FirstKeyIndex returns where a SET, GET, EXISTS, PTTL or script call has its first key, and 0 if it has none or is another command.
+// FirstKeyIndex returns where a command has its first key, or 0 if it has none.
 func FirstKeyIndex(command []any) int {
+	first, _ := keysIn(command)
+	return first
+}
+
+// FirstKey returns the first key of a command, or "".
+func FirstKey(command []any) string {
+	if first := FirstKeyIndex(command); first > 0 {
+		return command[first].(string)
+	}
+	return ""
+}
+
+func keysIn(command []any) (first, count int) {
 	switch command[0] {
-	case "set", "get", "exists", "pttl":
-		return 1
+	case "set", "get", "del", "exists", "pttl", "pexpire", "zrange", "zscore":
+		return 1, 1
 	case "eval", "evalsha":
 		if command[2] != 0 {
-			return 3
+			return 3, command[2].(int)
 		}
 	}
-	return 0
+	return 0, 0
 }
 
 // slotInfix follows the tag that [Colocated] puts before a name.
@@ -87,8 +102,9 @@ var slotPrefix = regexp.MustCompile(`\{\d+\}` + slotInfix)
 // {number}:redlock-slot:name.
 func Colocated(command []any) []any {
 	var homes []string
-	for _, name := range KeysOf(command) {
-		if key := KeyOf(name); isAway(key) {
+	first, count := keysIn(command)
+	for _, name := range command[first:][:count] {
+		if key := KeyOf(name.(string)); isAway(key) {
 			homes = append(homes, key)
 		}
 	}

@@ -3,6 +3,7 @@ package wire
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
@@ -60,6 +61,12 @@ func (v Value) Err() error {
 		return Error(strings.ToValidUTF8(v.Text[:maxTold], "") + "…")
 	}
 	return Error(v.Text)
+}
+
+// Clone returns a reply that stays valid after the next [Reader.Read].
+func (v Value) Clone() Value {
+	v.List = slices.Clone(v.List)
+	return v
 }
 
 // Any returns a reply in the client library's types: nil, int64, string or []any, and an Error for

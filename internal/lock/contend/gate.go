@@ -138,6 +138,6 @@ func (t *Attempt) outwaitHandOver(ctx context.Context, refusal *lease.Failure) (
 // send it one.
 func (t *Attempt) mayHaveRecovered(v *nodeset.Vacancies) bool {
 	return slices.ContainsFunc(t.advisers.Nodes.All(), func(n *nodeset.Node) bool {
-		return v.HasVoted(n) && n.Stats().Refusing != nil
+		return v.HasVoted(n) && n.Refusal() != nil
 	})
 }

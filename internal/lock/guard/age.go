@@ -60,7 +60,8 @@ type Identity struct {
 	Replaced  bool          // it ran beside the former server, so its uptime does not date the loss of keys
 	Contested bool          // it has loaded data for longer than some TTLs, so another token may be a new holder's
 
-	Unrecorded error // why the date of its promotion is provisional, or nil
+	Change     string // how a Cluster's primaries have changed, for people; "" for any other node
+	Unrecorded error  // why the date of its promotion is provisional, or nil
 
 	twin     int // 1 + the node that votes for its server, if that is another one; else 0
 	runID    string
@@ -95,11 +96,14 @@ func (n Identity) told(s wire.Identity, heard, sent, now clock.Instant) Identity
 		n = Identity{Runs: n.Runs + 1, twin: n.twin, former: n.allCodes(), runID: s.RunID, loading: s.Loading, early: s.Early, met: now}
 		n.earliest, n.Started = sent.Add(-s.AtMost), now.Add(-s.AtLeast)
 		n.Booted, n.hasGrown = n.Started, hasGrown
-		if n.Replaced = n.Runs > 1 && !heard.Over(n.Started); n.Replaced {
+		if n.Replaced = n.Runs > 1 && (s.Change.IsReplaced || !heard.Over(n.Started)); n.Replaced {
 			n.Started = now
 		}
 		if n.Runs > 1 {
 			n.earliest = clock.Later(n.earliest, heard)
+		}
+		if n.Runs > 1 && s.Change.Text != "" { // a Cluster's other primaries have gone on answering
+			n.earliest, n.Change = s.Change.After, s.Change.Text
 		}
 		n.ready, n.RestoreBy = n.Started, n.Started.Add(Grace)
 		n.Exposed = n.earliest.Add(Grace)

@@ -121,7 +121,8 @@ func (s Standing) whyWithheld() error {
 	case s.Reason == Settling:
 		text, since = "may have failed over %v ago, vote withheld for %v", clock.Earlier(n.promoted, s.now)
 	case n.isCluster() && n.Runs > 1:
-		text = "a primary of this Cluster restarted or failed over %v ago, vote withheld for %v"
+		return fmt.Errorf("a primary of this Cluster restarted or failed over %v ago (%s), vote withheld for %v",
+			clock.Rounded(s.now.Ago(since)), n.Change, clock.Rounded(s.Left))
 	case n.isCluster():
 		text = "a primary of this Cluster " + text
 	case n.Replaced:

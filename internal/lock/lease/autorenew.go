@@ -68,7 +68,7 @@ func (l *Lease) autoRenew() {
 func (t *Table) mayFailByShard() bool {
 	up, hasCluster := 0, false
 	for _, n := range t.nodes.All() {
-		if s := n.Stats(); s.Fault == nil && (s.Refusing == nil || wire.IsAboutKey(s.Refusing)) {
+		if refusal := n.Refusal(); !n.IsDown() && (refusal == nil || wire.IsAboutKey(refusal)) {
 			up++
 			hasCluster = hasCluster || n.IsCluster()
 		}

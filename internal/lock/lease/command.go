@@ -18,7 +18,7 @@ type command struct {
 
 // A command that we have given up can still arrive: at the end of a stall, in which the node keeps its socket for 4 s, or a
 // minute later, because the kernel or a proxy goes on sending it. Its reply is never a vote. The node prevents both for a command
-// that is [wire.Harmful], by resetting its socket at the timeout. It cannot do so through a Cluster, a wrapped client or a proxy,
+// that is [wire.Harmful], by resetting its socket at the timeout. It cannot do so through a wrapped client or a proxy,
 // or if the process is killed before the timeout, and docs/limits.md names what remains then. If it arrives:
 //
 //   - An acquire locks a free key, but never takes another's. After a stall, its rollback follows on the same socket, and through

@@ -161,9 +161,24 @@ func (l *Lease) checkGaps() (isSound bool) {
 	}
 	if gaps >= l.nodes.Quorum {
 		l.hadGap = true
-		l.lose("the nodes restarted, and its key was not restored in time")
+		l.lose(l.whyGap())
 	}
 	return sound >= l.nodes.Quorum
+}
+
+// whyGap says what has happened to the nodes that have a gap.
+func (l *Lease) whyGap() string {
+	const outcome = ", and its key was not restored in time"
+	for i := range l.on {
+		switch id := l.nodes.Guard.Identity(i); {
+		case !l.hasGapOn(i):
+		case id.Change != "":
+			return "the Cluster's primary " + id.Change + outcome
+		case id.Replaced:
+			return "the nodes restarted or failed over" + outcome
+		}
+	}
+	return "the nodes restarted" + outcome
 }
 
 // forgetGaps is called after a won renewal if a quorum has the token and no gap. No other client can have had the lock then,

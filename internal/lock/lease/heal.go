@@ -103,6 +103,9 @@ func (h *healing) submit() {
 // Key returns the lease's key, or node.AnyKey if the lease has several.
 func (h *healing) Key() string { return h.lease.onlyKey() }
 
+// FirstKey returns the first key of the lease, as stored.
+func (h *healing) FirstKey() string { return h.lease.storedKey(0) }
+
 // IsStored reports whether the node has the token or the hold, or no longer needs either. Call it after Answer.
 func (h *healing) IsStored() bool { return h.stored }
 
@@ -169,8 +172,8 @@ func (h *healing) Answer(_ *node.Call, from node.Answer) {
 		e.outcome = h.judgeShown(e.ttl)
 	}
 	h.judge(&e)
-	if e.outcome == wire.Healed && l.stage == freed && !h.plain {
-		// A script that was resent after NOSCRIPT may have stored the token after the release.
+	if e.outcome == wire.Healed && l.stage == freed {
+		// A command that was resent after NOSCRIPT or a redirection may have stored the token after the release.
 		// Treat the healing as unanswered, so that the node is sent another release.
 		e.delivery = cutOff
 	}

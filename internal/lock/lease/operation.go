@@ -70,6 +70,9 @@ func (l *Lease) onlyKey() string {
 	return key
 }
 
+// FirstKey returns the first key of the lease, as stored.
+func (x *operation) FirstKey() string { return x.lease.storedKey(0) }
+
 // Context returns the ctx of the application's call that has begun the round, or nil.
 func (x *operation) Context() context.Context { return x.caller }
 
@@ -117,7 +120,8 @@ func (x *operation) withheld(i int) (why error) {
 }
 
 func (x *operation) read(i int, cmd *command, from *node.Answer) answer {
-	if from.Known {
+	x.round.NoteLink(i, from.Via)
+	if from.Known && !x.lease.nodes.Node(i).IsCluster() { // one primary must not vouch for the others
 		x.lease.nodes.Guard.Heard(i, x.round.Start())
 	}
 	return cmd.answerTo(from, len(x.lease.keys))
@@ -133,7 +137,7 @@ func (x *operation) checkGrant(i int, a *answer, identified bool) {
 		a.err = cmp.Or(x.lease.nodes.Guard.Denial(i), errUnidentified)
 	case x.round.IsStale(i): // the node has disconnected or restarted since the call was sent, so check its age again
 		a.err = x.withheld(i)
-	case x.lease.nodes.Node(i).IsCluster(): // this reply may have revealed a new primary for the key, so check again
+	case x.lease.nodes.Node(i).IsCluster(): // the call may have followed a slot that has lost its date, so check again
 		a.err = x.withheld(i)
 	case x.lease.nodes.Guard.Memory(i).MayEvict(): // the server may have told how full it is just before this reply
 		a.err = x.withheld(i)

@@ -71,6 +71,8 @@ func (r *runCheck) ask() {
 	}
 }
 
+func (r *runCheck) FirstKey() string { return r.lease.storedKey(0) }
+
 // Take returns INFO. Repeating the release instead could free a later lock that uses the same token.
 func (r *runCheck) Take(*node.Call) (wire.Command, bool) {
 	return wire.Command{Args: []any{"info", "server"}}, true

@@ -162,7 +162,7 @@ func (s *Set) QuorumAt(r guard.Request, now clock.Instant, afterRestarts bool) (
 		// A restarted server may have refused renewals only at first, and while it is young, no acquire can show that.
 		mayHaveRecovered := afterRestarts && wait > 0
 		switch {
-		case n.Stats().Refusing != nil && !mayHaveRecovered:
+		case n.Refusal() != nil && !mayHaveRecovered:
 		case afterRestarts || n.Identity().Runs <= 1:
 			waits = append(waits, wait)
 		case wait <= 0:

@@ -102,7 +102,7 @@ func (s *Set) HowToDeclare(codes []string) string {
 		if n.IsCluster() {
 			program = "redis-cli -c"
 		}
-		if n.Sentinels != nil || n.Opaque() { // its name need not be the address of a server
+		if n.Sentinels != nil || n.Opaque() || n.IsCluster() { // its name need not be the address of a server
 			where = "a primary of each such node"
 		}
 	}

@@ -38,13 +38,12 @@ type lostTime struct {
 }
 
 // IsDown reports whether the node cannot be reached.
-func (n *Node) IsDown() bool { return n.Stats().Fault != nil }
+func (n *Node) IsDown() bool { return n.Fault() != nil }
 
 // Err returns why the node is unreachable, refuses commands or duplicates another node, and otherwise nil. Unlike
 // Health, it is nil for a slow node, which still stores what it is sent.
 func (n *Node) Err() error {
-	s := n.Stats()
-	return cmp.Or(s.Fault, s.Refusing, n.guard.SameServer(n.Index))
+	return cmp.Or(n.Fault(), n.Refusal(), n.guard.SameServer(n.Index))
 }
 
 // IsAboutToEvict reports whether the node has no vote on a key, as stored, because it may soon evict that key.
@@ -130,9 +129,6 @@ func (s *Set) identify(n *Node, info wire.Identity, sent clock.Instant) (told bo
 		s.Guard.Met(n.Index, wire.Identity{}, sent, s.Now())
 		return true, nil
 	}
-	if wire.IsAboutKey(err) { // INFO needs a key in a Cluster, and only the first lock may show an allowed key
-		return false, nil
-	}
 	if err != nil {
 		return false, fmt.Errorf("its votes do not count until it answers INFO again: %w", wire.Explain(err))
 	}
@@ -170,7 +166,7 @@ func denialIn(err error, lacksRunID bool) error {
 	const fact = "it has no vote, because its restarts would go unnoticed: "
 	switch {
 	case wire.DeniesCommand(err):
-		return fmt.Errorf(fact+"add %s to the rights of its user: %w", wire.RightToIdentify(err), err)
+		return fmt.Errorf(fact+"add +info to the rights of its user: %w", err)
 	case wire.LacksInfo(err):
 		return fmt.Errorf(fact+"enable INFO on the server or proxy, or use %v for locks that only save work: %w", phrase.GuardOff, err)
 	case lacksRunID:

@@ -44,7 +44,9 @@ func (r *Round) Stands(trustOpaque bool) bool {
 
 // IsStale reports whether node i has lost its connection or restarted since the round's command was sent to it. The round's
 // owner may call IsStale without the mutex while it handles the Answer from node i.
-func (r *Round) IsStale(i int) bool { return r.calls[i].epoch != r.runner.nodes.Node(i).Epoch() }
+func (r *Round) IsStale(i int) bool {
+	return r.calls[i].epoch != r.runner.nodes.Node(i).Epoch() || r.calls[i].link.HasEnded()
+}
 
 // HasDeparted reports whether the command for node i was handed over for sending, so that the node may have run it.
 func (r *Round) HasDeparted(i int) bool { return r.calls[i].departed }

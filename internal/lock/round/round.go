@@ -71,6 +71,7 @@ type call struct {
 	departed bool // the call has left the node's queue, so it may reach the server
 	vote     Vote
 	epoch    uint32 // [nodeset.Node.Epoch] when the call was sent; if that changes, the node may have forgotten its vote
+	link     node.Link
 }
 
 // Begin initializes r as a new round, and sends nothing yet. r must be a zero Round, or an earlier round for which
@@ -148,6 +149,9 @@ func (r *Round) Depart(i int) bool {
 	r.calls[i].epoch = r.runner.nodes.Node(i).Epoch()
 	return true
 }
+
+// NoteLink notes which connection of a Cluster has brought the answer of node i. It needs no mutex, but must precede [Round.Record].
+func (r *Round) NoteLink(i int, link node.Link) { r.calls[i].link = link }
 
 // Record ends the call to node i with vote v; reason is nil only for a grant. It reports whether the vote was counted.
 // Votes that arrive after the round has closed are not counted.

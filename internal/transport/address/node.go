@@ -3,7 +3,6 @@ package address
 import (
 	"context"
 	"net"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -14,15 +13,11 @@ import (
 
 // Node is what a URL names: one server, a Sentinel set or a Cluster.
 type Node struct {
-	// Options apply to the single server, or to the primary of a Sentinel set. A Cluster takes TLSConfig and tuning such
-	// as timeouts from here, but not its login. For a Sentinel set or a Cluster, Addr is only the node's name.
+	// Options apply to the single server, or to the primary of a Sentinel set. A Cluster's servers take all
+	// but the address and the login from here. For a Sentinel set or a Cluster, Addr is only the node's name.
 	*redis.Options
 	Secrets  Secrets
-	LastGate bool            // its address has the [Mark]
-	LookUps  *lookup.Watcher // tracks the look-ups of a Cluster's client, so that a timeout can name slow DNS; may be nil
-
-	// UrgentTimeout, unless it is 0, replaces the node timeout where a Cluster's client may be looking for a successor.
-	UrgentTimeout time.Duration
+	LastGate bool // its address has the [Mark]
 
 	hasServerName bool             // WithTLS has set a ServerName, which every server's certificate must have
 	resolver      *lookup.Resolver // shared by all dials to the node's servers and Sentinels

@@ -15,14 +15,12 @@ type ringOrWrapper interface{ Options() *redis.RingOptions }
 
 // checkOneNode refuses a client that turns to another server when one is down, where a rival would find a held key free.
 func checkOneNode(client redis.UniversalClient) error {
-	for _, v := range embeddedIn(client) {
-		switch {
-		case v.Type() == reflect.TypeFor[redis.MultiDBClient]():
-			return errors.New("a MultiDBClient is not one node, because each of its databases would grant the same lock; " +
-				"give one client for each database, or use a separate server for locks if the databases replicate each other")
-		case v.Type() == reflect.TypeFor[redis.Ring]() && v.CanAddr():
-			client = (*redis.Ring)(v.Addr().UnsafePointer()) // Interface would panic behind an unexported field
-		}
+	if embedded[redis.MultiDBClient](client) != nil {
+		return errors.New("a MultiDBClient is not one node, because each of its databases would grant the same lock; " +
+			"give one client for each database, or use a separate server for locks if the databases replicate each other")
+	}
+	if ring := embedded[redis.Ring](client); ring != nil {
+		client = ring
 	}
 	servers := 0
 	if ring, ok := client.(ringOrWrapper); ok {
@@ -37,12 +35,29 @@ func checkOneNode(client redis.UniversalClient) error {
 	return nil
 }
 
+// ClusterClientIn returns the ClusterClient that client is or embeds, or nil.
+func ClusterClientIn(client redis.UniversalClient) *redis.ClusterClient {
+	return embedded[redis.ClusterClient](client)
+}
+
+// IsRing reports whether client is or embeds a Ring.
+func IsRing(client pipeline.Client) bool { return embedded[redis.Ring](client) != nil }
+
+func embedded[T any](client pipeline.Client) *T {
+	for _, v := range embeddedIn(client) {
+		if v.Type() == reflect.TypeFor[T]() && v.CanAddr() {
+			return (*T)(v.Addr().UnsafePointer()) // Interface would panic behind an unexported field
+		}
+	}
+	return nil
+}
+
 // maxEmbedded ends the search in wrappers that embed each other.
 const maxEmbedded = 1000
 
 // embeddedIn returns client, and the clients that it embeds at any depth or that an AutoPipeliner sends through. A client in
 // a named field is left out, because the wrapper may use it for something else, or replace it under a mutex of its own.
-func embeddedIn(client redis.UniversalClient) []reflect.Value {
+func embeddedIn(client pipeline.Client) []reflect.Value {
 	sender := reflect.TypeFor[pipeline.Client]()
 	found := []reflect.Value{reflect.ValueOf(client)}
 	for i := 0; i < len(found) && i < maxEmbedded; i++ {

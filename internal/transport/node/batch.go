@@ -26,6 +26,7 @@ type request struct {
 	shared int32 // so many following requests are releases within the same command
 	misses uint8 // how often the server lacked the script
 	own    bool  // the node itself has made it
+	asking bool  // the reply to ASKING precedes its own, and has not arrived yet
 }
 
 // batch is the requests of one write, in the order of their replies.
@@ -35,11 +36,11 @@ type batch struct {
 	repeats  int // how many of its commands may get extra time; see [worker.extraTime]
 	answered int
 	sent     pulse.Moment
+	ended    uint32 // [Node.Ended] when it was sent
 
-	identifies  bool // it asks who the server is
-	isOfStall   bool // it was open in a stall, so its replies are neither measured nor reported
-	isOvertaken bool // a later batch was answered promptly while this batch was the oldest; conn.mu guards it
-	unsent      bool // a hook has refused it, and none of its commands has run
+	identifies bool // it asks who the server is
+	isOfStall  bool // it was open in a stall, so its replies are neither measured nor reported
+	unsent     bool // a hook has refused it, and none of its commands has run
 
 	// These are for a bridge, and do not change once the batch is open.
 	commands   [][]any
@@ -50,7 +51,6 @@ type batch struct {
 	laneKeys   map[keyID]bool  // nil unless a lane sends it
 	ofCulprits bool            // each of those keys has been stopped alone
 	overlaps   bool            // it was sent beside others, so the client may have had to connect for it
-	shard      string          // of all its keys, if it was sent beside a late pipeline
 }
 
 func (b *batch) inLane() bool { return b.laneKeys != nil }
@@ -192,6 +192,10 @@ func (e *encoder) write(args []any) {
 func (e *encoder) addCalls(calls []*Call) {
 	for _, c := range calls {
 		r, wanted := request{call: c}, false
+		if c.isFirst && c.isLocal { // see [Node.AskAll]
+			r.own = true
+			e.batch.own++
+		}
 		if r.cmd, wanted = c.Owner.Take(c); wanted {
 			e.loadFor(r.cmd.Args)
 			rank := r.rank()
@@ -235,17 +239,23 @@ func (e *encoder) add(lists ...[]request) {
 	if e.keepsArgs {
 		b.noteCalls(b.requests[next:])
 	}
+	naming := e.node.naming()
 	for next < len(b.requests) {
 		r := &b.requests[next]
+		if r.asking = r.call.Asks; r.asking {
+			e.write(asking)
+		}
 		switch {
-		case r.cmd.Args != nil:
+		case r.own:
 			e.write(e.spell(r.cmd.Args, r.misses))
-		case r.cmd.Own() && e.keepsArgs:
-			e.write(r.cmd.Set.Args())
+		case r.cmd.Args != nil:
+			e.write(e.spell(naming.Apply(r.cmd.Args), r.misses))
+		case r.cmd.Own() && (e.keepsArgs || naming.Changes(r.cmd.Set.Key.(string))):
+			e.write(naming.Apply(r.cmd.Set.Args()))
 		case r.cmd.Own():
 			e.bytes = r.cmd.Set.Append(e.bytes)
 		default:
-			r.shared = int32(e.joinReleases(b.requests[next:]) - 1)
+			r.shared = int32(e.joinReleases(b.requests[next:], naming) - 1)
 		}
 		if r.call.outlives || (r.call.isDebt || r.call.Restores) && len(e.bytes) > maxSmall {
 			b.repeats++
@@ -255,7 +265,7 @@ func (e *encoder) add(lists ...[]request) {
 }
 
 // joinReleases encodes the releases at the start of requests as one command, and returns their number.
-func (e *encoder) joinReleases(requests []request) int {
+func (e *encoder) joinReleases(requests []request, naming wire.Naming) int {
 	limit, misses := min(len(requests), maxChunk), requests[0].misses
 	if e.single.Load() {
 		limit = 1
@@ -270,8 +280,8 @@ func (e *encoder) joinReleases(requests []request) int {
 		}
 		e.joined = append(e.joined, r.cmd.Release)
 	}
-	if e.mayEval(misses) || e.keepsArgs {
-		e.write(e.spell(wire.ReleaseArgs(e.node.Release, e.joined), misses))
+	if e.mayEval(misses) || e.keepsArgs || naming.Changes(e.joined[0].Key.(string)) {
+		e.write(e.spell(naming.Apply(wire.ReleaseArgs(e.node.Release, e.joined)), misses))
 	} else {
 		e.bytes = wire.AppendReleases(e.bytes, e.node.Release, e.joined)
 	}

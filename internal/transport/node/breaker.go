@@ -15,7 +15,8 @@ const (
 	probeMax     = 900 * time.Millisecond
 	steadyPeriod = 200 * time.Millisecond // a node that fails again within this time was not really up
 
-	contactTimeouts = 5 // for the first contact, because a dial, a greeting and a first answer take five round trips
+	// ContactTimeouts limits the first contact, in node timeouts. A dial, a greeting and a first answer take five round trips.
+	ContactTimeouts = 5
 )
 
 // down needs no lock, because only the worker writes fault.
@@ -75,7 +76,7 @@ func (w *worker) rejectQueued(why error) {
 	calls := w.queue.take(nil, w.queue.len())
 	w.mu.Unlock()
 	for _, c := range calls {
-		c.reject(why)
+		c.Reject(why)
 	}
 }
 
@@ -122,7 +123,7 @@ func (w *worker) checkConnectBy(now pulse.Moment) (left time.Duration) {
 	case w.Introduced():
 		w.goDown(handshake.LateError{After: w.Timeout}, now)
 	default:
-		w.goDown(w.advised(handshake.LateError{After: contactTimeouts * w.Timeout}), now)
+		w.goDown(w.advised(handshake.LateError{After: ContactTimeouts * w.Timeout}), now)
 	}
 	return reviewPeriod
 }
@@ -137,6 +138,8 @@ func (w *worker) advised(err error) error {
 		return handshake.Late(err, w.Timeout)
 	case w.Ended() > 0, w.Explain != nil && wire.BlamesNameServer(w.Explain(err)):
 		return err
+	case w.Router != nil:
+		return handshake.AdviseOnTLS(err, w.settings.TLSConfig != nil, "+cluster")
 	case !w.Opaque():
 		return handshake.AdviseOnTLS(err, w.settings.TLSConfig != nil, "")
 	}
@@ -167,8 +170,8 @@ func (w *worker) backOff(now pulse.Moment) {
 }
 
 // RetryDelay returns how long to wait before connecting again after so many failures in a row.
-func (n *Node) RetryDelay(failures int) time.Duration {
-	return probeDelay(failures, n.Chance.Float64(""))
+func (o *Options) RetryDelay(failures int) time.Duration {
+	return probeDelay(failures, o.Chance.Float64(""))
 }
 
 // probeDelay returns how long to wait before the next probe. Jitter takes off up to half of that delay, so that several

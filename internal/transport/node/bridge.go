@@ -73,8 +73,6 @@ func (n *Node) connectThroughClient(ctx context.Context, isOverdue bool) (*conn,
 		carriers: make(chan *batch),
 	}
 	c.out.keepsArgs, c.out.divert = true, c.bridge.divert
-	c.out.single.Store(link.IsCluster())
-	link.Watch(c.fail)
 	return c, nil
 }
 

@@ -33,8 +33,10 @@ type Call struct {
 	Deletes bool // it only deletes a token, so it does not matter whether the server has restarted
 
 	Restores bool // it is one of many that store the tokens again after a restart; see [Node.TimeToRestore]
+	Asks     bool // it follows a Cluster's redirection ASK, so ASKING precedes its command
 	isDebt   bool
 	isFirst  bool // it overtakes all queued calls
+	isLocal  bool // it is about this server, so a Router does not get its answer
 	outlives bool // it is a debt that has outlived its key, on a slow node that is not watched; see [worker.extraTime]
 }
 
@@ -46,6 +48,20 @@ func (c *Call) isAcquire() bool { return c.Class == Acquire }
 // Drop withdraws a call: it is not written after any call that is submitted later. Drop never blocks.
 func (c *Call) Drop() { c.dropped.Store(true) }
 
+// IsDropped reports whether Drop has been called.
+func (c *Call) IsDropped() bool { return c.dropped.Load() }
+
+// SubmittedAt returns when a node has accepted the call, by the pulse, or 0 if none has.
+func (c *Call) SubmittedAt() time.Duration { return c.at }
+
+// FirstKey returns Key, or for [AnyKey] the first key of the call's command. It returns "" if that has none.
+func (c *Call) FirstKey() string {
+	if c.Key != AnyKey {
+		return c.Key
+	}
+	return c.Owner.(Keyed).FirstKey()
+}
+
 // Owner makes the command of a call and takes its answer. The node holds no lock meanwhile.
 type Owner interface {
 	// Take returns the command to send now, or false if it is no longer wanted. It is called at most
@@ -56,6 +72,9 @@ type Owner interface {
 	// queue or Take returned false. It must not block.
 	Answer(c *Call, a Answer)
 }
+
+// Keyed is what the Owner of a call for [AnyKey] must be, so that a Cluster can route the call before it has the command.
+type Keyed interface{ FirstKey() string }
 
 // Caller is an Owner that acts for one call of the application.
 type Caller interface {
@@ -69,6 +88,7 @@ type Answer struct {
 	Err    error      // why there is no reply; nil if there is one, even an error of the server
 	Unsent bool       // the command has not run, and never will
 	Known  bool       // Met has accepted the server's reply to INFO, or the node is Trusted
+	Via    Link       // zero unless a member of a Cluster has brought the reply
 
 	Intercepted bool // Err is about this call and not about the node, and the hook is likely to stop the call again
 }
@@ -77,8 +97,8 @@ type Answer struct {
 // about the key or the server: the command may have run, or may still run, and asking again may help.
 var ErrBroken = errors.New("connection broken")
 
-// reject answers a call whose command will never run.
-func (c *Call) reject(err error) { c.Owner.Answer(c, Answer{Err: err, Unsent: true}) }
+// Reject answers a call whose command will never run.
+func (c *Call) Reject(err error) { c.Owner.Answer(c, Answer{Err: err, Unsent: true}) }
 
 // question is a command outside any lock, for example TIME.
 type question struct {
@@ -86,6 +106,8 @@ type question struct {
 	args []any
 	late wire.Late
 	heed func(Answer)
+
+	onTake func() // may be nil
 }
 
 func newQuestion(args []any, heed func(Answer)) *question {
@@ -94,7 +116,21 @@ func newQuestion(args []any, heed func(Answer)) *question {
 	return q
 }
 
+// NewQuestion returns the call for a command outside any lock. release is Options.Release.
+func NewQuestion(release wire.Script, args []any, heed func(reply wire.Value, err error)) *Call {
+	q := newQuestion(args, func(a Answer) { heed(a.Reply, a.Err) })
+	if wire.ReleasesCommonValue(release, args) {
+		q.late = wire.Harmful
+	}
+	return &q.Call
+}
+
+func (q *question) FirstKey() string { return wire.FirstKey(q.args) }
+
 func (q *question) Take(*Call) (wire.Command, bool) {
+	if q.onTake != nil {
+		q.onTake()
+	}
 	return wire.Command{Args: q.args, Late: q.late}, true
 }
 

@@ -48,6 +48,7 @@ type conn struct {
 	isLent       bool         // a caller stands in for the worker
 	asked        pulse.Moment // for the identity, the last time
 	askedRole    clock.Instant
+	askedCounts  clock.Instant // see [Router.Probe]
 	deadline     time.Time     // for writes, as the worker has last set it
 	stalledUntil clock.Instant // the end of the latest stall; zero if there was none
 
@@ -101,7 +102,7 @@ func (c *conn) push(b *batch, now pulse.Moment) (isStalled bool) {
 		c.silentSince, c.overlapped = now, b.overlaps
 		c.node.oldest.Store(int64(now.Pulse))
 	}
-	b.sent, b.isOfStall = now, c.isStalled
+	b.sent, b.isOfStall, b.ended = now, c.isStalled, c.node.Ended()
 	c.open += len(b.requests)
 	c.restores += b.restores
 	c.repeats += b.repeats
@@ -155,9 +156,6 @@ func (c *conn) remove(b *batch) {
 		c.batches.pop()
 	} else {
 		c.batches.remove(func(open *batch) bool { return open == b })
-		if !n.isDistant(c.arrival.Latency(b.sent)) {
-			c.batches.first().isOvertaken = true
-		}
 	}
 	c.restores -= b.restores
 	c.repeats -= b.repeats
@@ -229,4 +227,5 @@ func (c *conn) hangUp() {
 	c.socket.HangUp()
 }
 
-func broken(why error) error { return fmt.Errorf("%w: %w", ErrBroken, wire.Explain(why)) }
+// Broken returns an [ErrBroken] with this cause.
+func Broken(why error) error { return fmt.Errorf("%w: %w", ErrBroken, wire.Explain(why)) }

@@ -38,9 +38,21 @@ func (d *Debt) mayMatter(now clock.Instant) bool {
 	return mayBeSetLater || !d.Expires.Over(now)
 }
 
+// FirstKey returns the first key of the debt's command.
+func (d *Debt) FirstKey() string {
+	switch {
+	case d.Hold != nil:
+		return d.Hold.FirstKey()
+	case d.Args != nil:
+		return wire.FirstKey(d.Args)
+	}
+	return d.Key.(string)
+}
+
 // Hold makes the command that stores a hold.
 type Hold interface {
 	Owner
+	Keyed
 	Key() string    // for its Call
 	IsStored() bool // follows Answer
 }
@@ -86,24 +98,24 @@ func (n *Node) OweAgain(d Debt) {
 	n.rouse()
 }
 
-// Withdraw takes a channel off the waiting list of a key. If a wake-up was already on its way to
+// Withdrawal returns the call that takes a channel off the waiting list of a key. If a wake-up was already on its way to
 // this channel, the next waiter gets one.
-func (n *Node) Withdraw(key, channel string) {
-	n.hint(Debt{Key: key, Token: channel, Channel: channel})
+func Withdrawal(key, channel string) *Call {
+	return hint(Debt{Key: key, Token: channel, Channel: channel})
 }
 
-// WakeNext wakes the first waiter in the list of a key. Nobody has the token.
-func (n *Node) WakeNext(key, token string, wake wire.Wake) {
-	n.hint(Debt{Key: key, Token: token, wake: wake})
+// Waking returns the call that wakes the first waiter in the list of a key. Nobody has the token.
+func Waking(key, token string, wake wire.Wake) *Call {
+	return hint(Debt{Key: key, Token: token, wake: wake})
 }
 
-// Tell sends a command about a waiting list once, in order with those of Withdraw.
-func (n *Node) Tell(args []any) { n.hint(Debt{Args: args}) }
+// Telling returns the call for any other command about a waiting list. It keeps its order with a [Withdrawal].
+func Telling(args []any) *Call { return hint(Debt{Args: args}) }
 
 // hint is sent once. Without Args it is a release of a token nobody has.
-func (n *Node) hint(d Debt) {
+func hint(d Debt) *Call {
 	d.Listed, d.courtesy = true, true
-	_ = n.Submit(newPayment(n, d), n.Clock())
+	return newPayment(nil, d)
 }
 
 // sweepDebts drops the expired debts, at most once a second. Payment drops them too, but not while the node is down.
@@ -140,7 +152,7 @@ func (n *Node) takeDebts(calls []*Call, limit int, now clock.Instant) []*Call {
 
 type payment struct {
 	Call
-	node *Node
+	node *Node // may be nil for a courtesy
 	debt Debt
 }
 
@@ -152,6 +164,8 @@ func newPayment(n *Node, d Debt) *Call {
 	}
 	return &p.Call
 }
+
+func (p *payment) FirstKey() string { return p.debt.FirstKey() }
 
 func (p *payment) Take(*Call) (wire.Command, bool) {
 	d := &p.debt
@@ -202,6 +216,8 @@ type holdPayment struct {
 	debt    Debt
 	isTaken bool // from then on, the Hold itself decides whether it is owed again
 }
+
+func (p *holdPayment) FirstKey() string { return p.debt.FirstKey() }
 
 func (p *holdPayment) Take(c *Call) (wire.Command, bool) {
 	p.isTaken = true

@@ -70,7 +70,7 @@ func (d *dialer) clientIsFull() bool {
 	if busy >= maxDials {
 		return true
 	}
-	return busy >= opaque.MaxStuck && !n.isWatched() && !n.client.IsCluster() // the other servers of a cluster may answer
+	return busy >= opaque.MaxStuck && !n.isWatched()
 }
 
 // slack returns how much later a watched node dials again because this process is busy. While a dial is open, the worker does
@@ -87,10 +87,13 @@ func (d *dialer) slack() time.Duration {
 func (d *dialer) start(now pulse.Moment, isOverdue bool) {
 	n, r, limit := d.node, dialed{ctx: d.ctx, began: now, losses: d.losses}, address.ConnectLimit
 	if d.open == 0 {
-		limit = max(limit, 2*contactTimeouts*n.Timeout)
+		limit = max(limit, 2*ContactTimeouts*n.Timeout)
 	}
 	d.open++
 	d.busy, d.began = true, now
+	if n.Router != nil {
+		n.Router.Dials()
+	}
 	var reached string
 	if n.tracker != nil {
 		reached = n.tracker.reached

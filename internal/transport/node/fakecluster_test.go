@@ -213,6 +213,6 @@ func (c *fakeCluster) acquire(key, order string, number int, heed func(Answer)) 
 	call := &newQuestion(lockArgs(key, number), heed).Call
 	call.Class, call.Key = Acquire, order
 	if err := c.node.Submit(call, clock.Now()); err != nil {
-		call.reject(err)
+		call.Reject(err)
 	}
 }

@@ -20,16 +20,14 @@ const logPause = 5 * time.Second
 func (n *Node) Health() error { return n.healthExcept(func(error) bool { return false }) }
 
 // OverallHealth is Health without the reasons that may concern only some keys. A caller may have kept asking for a key that the
-// node denies, or whose shard refuses writes. The node then counts as refusing until a lock succeeds, but a service that has
-// failed its readiness probe gets no requests, and tries no lock.
-func (n *Node) OverallHealth() error {
-	return n.healthExcept(func(err error) bool { return wire.IsAboutKey(err) || n.IsCluster() && wire.RefusesWrites(err) })
-}
+// node denies. The node then counts as refusing until a lock succeeds, but a service that has failed its readiness probe gets no
+// requests, and tries no lock.
+func (n *Node) OverallHealth() error { return n.healthExcept(wire.IsAboutKey) }
 
 func (n *Node) healthExcept(isIgnored func(error) bool) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, err := range [...]error{n.fault, n.refusal(), n.unfit} {
+	for _, err := range [...]error{n.fault, n.Refusal(), n.unfit} {
 		if err != nil && !isIgnored(err) {
 			return err
 		}
@@ -40,8 +38,8 @@ func (n *Node) healthExcept(isIgnored func(error) bool) error {
 	return nil
 }
 
-// refusal returns the error that every acquire and renewal currently gets, as from a full server, or nil.
-func (n *Node) refusal() error {
+// Refusal returns the error that every acquire and renewal currently gets, as from a full server, or nil.
+func (n *Node) Refusal() error {
 	if n.misnamed.Load() {
 		return errRenames
 	}
@@ -51,8 +49,8 @@ func (n *Node) refusal() error {
 	return nil
 }
 
-// setUnfit records why the server cannot vote, according to Hooks.Met. why is nil if the server can vote.
-func (n *Node) setUnfit(why error) {
+// SetUnfit records why the server cannot vote, according to Hooks.Met or a Cluster's discovery. why is nil if the server can vote.
+func (n *Node) SetUnfit(why error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if why != nil || n.unfit != nil {
@@ -75,8 +73,8 @@ func (n *Node) noteAnswer(isLate bool) {
 	}
 }
 
-// reports is what the worker has told the hooks about the node's health. Its zero value is a node that has always been up.
-type reports struct {
+// Reports is what the hooks have been told about a node's health. Its zero value is a node that has always been up.
+type Reports struct {
 	// isDown is true if the latest call of Hooks.Changed had an error, and changedAt is when that call was made.
 	isDown    bool
 	changedAt clock.Instant
@@ -90,25 +88,27 @@ type reports struct {
 	recoveredAt clock.Instant
 }
 
-// report tells the hooks if the node's health has changed. If logPause delays a recovery's log entry, it returns that delay.
 func (w *worker) report(now clock.Instant) (wait time.Duration) {
-	r, err := &w.reported, w.Health()
+	return w.reported.Update(&w.Hooks, w.Health(), now)
+}
+
+// Update tells the hooks if the node's health, err, has changed. If logPause delays a recovery's log entry, it returns that delay.
+func (r *Reports) Update(hooks *Hooks, err error, now clock.Instant) (wait time.Duration) {
 	hasChanged, since := r.isDown != (err != nil), r.changedAt
 	if hasChanged {
 		r.isDown, r.changedAt = err != nil, now
 	}
-	wait = w.logHealth(err, now)
+	wait = r.log(hooks, err, now)
 	switch {
 	case hasChanged && err != nil:
-		w.Hooks.Changed(err, 0)
+		hooks.Changed(err, 0)
 	case hasChanged:
-		w.Hooks.Changed(nil, now.Since(since))
+		hooks.Changed(nil, now.Since(since))
 	}
 	return wait
 }
 
-func (w *worker) logHealth(err error, now clock.Instant) (wait time.Duration) {
-	r := &w.reported
+func (r *Reports) log(hooks *Hooks, err error, now clock.Instant) (wait time.Duration) {
 	switch {
 	case err != nil:
 		if len(r.causes) == 0 {
@@ -116,14 +116,14 @@ func (w *worker) logHealth(err error, now clock.Instant) (wait time.Duration) {
 		}
 		if cause := wire.Cause(err); !slices.Contains(r.causes, cause) {
 			r.causes = append(r.causes, cause)
-			w.Hooks.Log(err, 0)
+			hooks.Log(err, 0)
 		}
 	case len(r.causes) == 0:
 	case now.Since(r.recoveredAt) < logPause:
 		return logPause - now.Since(r.recoveredAt)
 	default:
 		r.causes, r.recoveredAt = nil, now
-		w.Hooks.Log(nil, r.changedAt.Since(r.outageAt))
+		hooks.Log(nil, r.changedAt.Since(r.outageAt))
 	}
 	return never
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/transport/eviction"
-	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -86,6 +85,9 @@ func (c *conn) untilRole(now pulse.Moment) time.Duration {
 // needsInfo reports whether a batch that begins with these calls must ask who the server is. A server
 // that has turned commands away may have lost its scripts in a restart.
 func (c *conn) needsInfo(calls []*Call, rewrites bool, now pulse.Moment) bool {
+	if c.needsCounts(calls, now) {
+		return true
+	}
 	if c.node.Opaque() && !c.node.Trusted {
 		if rewrites || len(calls) == maxChunk || slices.ContainsFunc(calls, c.needsRun) { // a full chunk may not be the last
 			return true
@@ -111,18 +113,22 @@ func (c *conn) needsRun(call *Call) bool {
 // that is still open serves as well, because its answer comes before that of any later call.
 func (c *conn) needsMemory(now pulse.Moment) bool {
 	n := c.node
-	if !n.Memory.MayEvict() || !c.readsMemory() {
+	if !n.Memory.MayEvict() || n.Trusted {
 		return false
 	}
 	return n.Memory.IsStale(now.Clock) && (c.bridge != nil || now.Clock.Since(c.askedRole) >= eviction.Freshness)
 }
 
 // askInfo adds the question who the server is to the batch.
-func (c *conn) askInfo(now pulse.Moment) {
+func (c *conn) askInfo(calls []*Call, now pulse.Moment) {
 	c.asked, c.out.batch.identifies = now, true
 	c.asking.Add(1)
 	c.node.wantsInfo.Store(false)
 	c.node.loneCalls.Store(0) // or its answer would begin a loan in an idle process
+	if c.node.Router != nil {
+		c.probeMember(calls, now)
+		return
+	}
 	replies, asked := new(infoReplies), now.Clock
 	last, reply := wire.InfoServer, &replies.server
 	add := func(next []any, nextReply *wire.Value) {
@@ -134,8 +140,7 @@ func (c *conn) askInfo(now pulse.Moment) {
 	if !known {
 		add(wire.InfoPersistence, &replies.persistence)
 	}
-	asksRole := !known || c.untilRole(now) <= 0 || c.needsMemory(now)
-	if asksRole {
+	if !known || c.untilRole(now) <= 0 || c.needsMemory(now) {
 		c.askedRole = now.Clock
 		c.node.wantsRole.Store(false)
 		add(c.roleQuestion(), &replies.replication)
@@ -145,32 +150,26 @@ func (c *conn) askInfo(now pulse.Moment) {
 			if replies.replication.Kind == wire.Text {
 				c.noteMemory(replies.replication.Text)
 			}
-			c.meetAgain(c.identityIn(replies, asksRole), asked)
+			c.meetAgain(wire.ReadIdentity(replies.server, replies.persistence, replies.replication), asked)
 		}
-		c.asking.Add(-1)
-		if !c.known.Load() || c.node.Clock().Since(asked) >= watchedProbe {
-			c.node.rouse() // the next question may be due before it looks again
-		}
+		c.endInfo(asked)
 	})
+}
+
+// endInfo follows the answer to askInfo.
+func (c *conn) endInfo(asked clock.Instant) {
+	c.asking.Add(-1)
+	if !c.known.Load() || c.node.Clock().Since(asked) >= watchedProbe {
+		c.node.rouse() // the next question may be due before it looks again
+	}
 }
 
 // infoReplies are the replies for the sections of INFO. Those that were not asked for are zero.
 type infoReplies struct{ server, persistence, replication wire.Value }
 
-// identityIn returns who the server is. A Cluster's replies are empty, and only confirm what its Link knows.
-func (c *conn) identityIn(r *infoReplies, hasRole bool) wire.Identity {
-	if c.bridge != nil && c.bridge.link.IsCluster() {
-		return c.bridge.link.ClusterIdentity(hasRole)
-	}
-	return wire.ReadIdentity(r.server, r.persistence, r.replication)
-}
-
-// readsMemory reports whether the connection keeps Options.Memory up to date. Package cluster does that for its primaries.
-func (c *conn) readsMemory() bool { return !c.node.Trusted && !c.node.IsCluster() }
-
 // roleQuestion returns the question for the server's role. If memory matters, the same command asks for that too.
 func (c *conn) roleQuestion() []any {
-	if c.readsMemory() && !c.greeting.NeedsSection {
+	if !c.node.Trusted && !c.greeting.NeedsSection {
 		return wire.InfoPlain
 	}
 	return wire.InfoReplication
@@ -178,7 +177,7 @@ func (c *conn) roleQuestion() []any {
 
 // noteMemory takes the default sections of INFO.
 func (c *conn) noteMemory(info string) {
-	if n := c.node; c.readsMemory() {
+	if n := c.node; n.vetsServer() {
 		n.Memory.Saw(n.Clock(), eviction.Server{Info: info})
 	}
 }
@@ -208,18 +207,9 @@ func (c *conn) meetAgain(id wire.Identity, asked clock.Instant) {
 	case isPromoted && !n.Trusted:
 		c.leave(errPromoted)
 	default:
-		c.greeting.Promotion = c.catchUp()
+		c.greeting.Promotion = n.promotions.CatchUp(c.greeting.Promotion, c.askServer, &n.dating)
 		c.meet(id, asked, false)
 	}
-}
-
-// catchUp returns the best date so far of the promotion that the greeting has found.
-func (c *conn) catchUp() handshake.Promotion {
-	met := c.greeting.Promotion
-	if met.Unrecorded != nil && c.bridge != nil && c.bridge.link.IsCluster() {
-		return c.bridge.link.ClusterPromotion()
-	}
-	return c.node.promotions.CatchUp(met, c.askServer, &c.node.dating)
 }
 
 // askServer is a [handshake.SendFunc] whose commands all reach one server. Through a client, that takes a single pipeline. On a
@@ -266,7 +256,7 @@ func (c *conn) meet(id wire.Identity, asked clock.Instant, greeting bool) {
 		c.greeting.Promotion.AddTo(&id)
 		accepted, unfit := n.Hooks.Met(id, asked)
 		told = accepted || n.Trusted
-		n.setUnfit(unfit)
+		n.SetUnfit(unfit)
 	}
 	c.noteRole(&id, greeting)
 	c.known.Store(told) // so a replica is asked again before each call
@@ -326,18 +316,16 @@ func (c *conn) vet(class Class, a Answer) Answer {
 	released := class == Release && !failed
 	mayGrant := class != Release && !failed
 	switch {
-	case c.bridge != nil && c.bridge.link.IsLeftOver(a.Reply):
-		return Answer{Err: broken(a.Reply.Err())}
 	case class == Question:
 	case c.left != nil && !released:
-		return Answer{Err: broken(c.left)}
+		return Answer{Err: Broken(c.left)}
 	case c.left != nil:
 		a.Known = false
 	case class == Acquire && c.node.misnamed.Load():
 		return Answer{Err: errRenames}
 	case wire.FromReplica(a.Reply) && !c.node.leftReplica:
 		c.leaveReplica(a.Reply.Err())
-		return Answer{Err: broken(a.Reply.Err()), Unsent: true}
+		return Answer{Err: Broken(a.Reply.Err()), Unsent: true}
 	case c.node.replica.Load() && mayGrant:
 		a.Reply = readOnly
 	}

@@ -111,7 +111,7 @@ func (br *bridge) nextBatch() (b *batch, stale []*Call) {
 	ofCulprits := slices.DeleteFunc(slices.Clone(br.laneBatches.all()), func(b *batch) bool { return !b.ofCulprits })
 	br.waiting = slices.DeleteFunc(br.waiting, func(d *diverted) bool {
 		switch {
-		case isDropped(d.call) || now.Pulse-d.since > n.Timeout:
+		case d.call.IsDropped() || now.Pulse-d.since > n.Timeout:
 			stale = append(stale, d.call)
 			return true
 		case c.err != nil || mustWait[d.id] || len(requests) == maxBatch:
@@ -155,7 +155,7 @@ func (c *conn) confirmRun(b *batch, a Answer) {
 	if a.Err != nil {
 		return
 	}
-	runID := c.identityIn(&infoReplies{server: a.Reply}, false).RunID
+	runID := wire.RunOf(a.Reply.Text)
 	b.identifies = runID == c.node.LatestRunID()
 	if !b.identifies && runID != "" && c.left == nil {
 		c.leave(errNewRun)
@@ -189,7 +189,7 @@ func (br *bridge) exchangeInLane(b *batch) outcome {
 	othersAreAnswered := c.arrival.Pulse > b.sent.Pulse
 	c.mu.Unlock()
 	if othersAreAnswered {
-		return outcome{err: pipeline.HookError{Err: broken(errors.New("the client has held up the commands for this key")), Silent: true}}
+		return outcome{err: pipeline.HookError{Err: Broken(errors.New("the client has held up the commands for this key")), Silent: true}}
 	}
 	if result, ok := pulse.Receive(br.ctx, n.Pulse, n.Timeout-patience, done); ok {
 		return result
@@ -207,7 +207,7 @@ func (n *Node) patienceBesideLanes() time.Duration { return n.Timeout * 3 / 4 }
 func (br *bridge) intercepted(b *batch, why pipeline.HookError) {
 	c := br.conn
 	calls, own := b.split()
-	a := Answer{Err: broken(why)}
+	a := Answer{Err: Broken(why)}
 	if areAlike := br.suspect(calls, !b.inLane() || why.Silent); areAlike {
 		a = Answer{Err: why, Unsent: why.Unsent, Intercepted: true}
 	} else if why.Unsent {
@@ -272,6 +272,6 @@ func (br *bridge) closeLanes(why error) {
 		c.abandon(b, why)
 	}
 	for _, r := range waiting {
-		r.call.reject(why)
+		r.call.Reject(why)
 	}
 }

@@ -41,7 +41,7 @@ func (w *worker) carry(ctx context.Context, call *Call) (isDone bool) {
 	w.track(now)
 	s := c.state()
 	isRoutine := s.err == nil && s.open == 0 && !s.rewrites && !c.needsInfo([]*Call{call}, false, now)
-	if !isRoutine || w.hasMoved() || w.untilTracked(now) > 0 || !c.isQuiet() || !w.takeOnlyCall() {
+	if !isRoutine || w.hasMoved() || w.untilTracked(now) > 0 || w.holdsBack() || !c.isQuiet() || !w.takeOnlyCall() {
 		return false
 	}
 	c.prepare(w.calls, false, now)

@@ -16,7 +16,6 @@ import (
 	"github.com/redlock-go/redlock/internal/clock/chance"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/transport/eviction"
-	"github.com/redlock-go/redlock/internal/transport/internal/cluster"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
 	"github.com/redlock-go/redlock/internal/transport/internal/opaque"
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
@@ -40,7 +39,7 @@ type Options struct {
 	Closed  error         // the answer to calls after Stop
 	Trusted bool          // a restart of the server does not matter
 	Hooks   Hooks
-	Dates   *slotdate.Book // is kept up to date if the node is a Redis Cluster, and not Trusted; may be nil
+	Dates   *slotdate.Book // is kept up to date by a Cluster that is not Trusted; may be nil
 	Memory  *eviction.Book // is kept up to date unless the node is Trusted; may be nil
 
 	// UrgentTimeout, unless it is 0, replaces Timeout where holders must hear of a restart or a failover.
@@ -52,9 +51,13 @@ type Options struct {
 
 	// Explain adds to the reason why the node is down what only its dialer knows. It may be nil.
 	Explain func(err error) error
+
+	Router   Router // nil unless the node is a member of a Cluster
+	OnlyAsks bool   // the node gets only questions, and no script
 }
 
-// Hooks report events, on the goroutine of the event and without a lock held. Sent and Paid may be nil.
+// Hooks report events, on the goroutine of the event and without a lock held. Sent and Paid may be nil, and so may Met for a
+// member of a Cluster.
 type Hooks struct {
 	// Met gets who the server is, and when it was asked. It returns false if the server cannot say that now. Then the
 	// server's replies are not Known, and it is asked again. The identity tells of loading only after a greeting, and while
@@ -77,7 +80,7 @@ type Hooks struct {
 	Sent func(calls int, elapsed time.Duration, err error)
 }
 
-// Node is one Redis server or cluster: a queue of calls, and one worker that sends them. Its methods are safe
+// Node is one Redis server: a queue of calls, and one worker that sends them. Its methods are safe
 // for concurrent use.
 type Node struct {
 	Options
@@ -110,12 +113,12 @@ type Node struct {
 	abandoned atomic.Int32  // closed bridges whose pipelines may still store a token; see [bridge.abandon]
 	stopping  atomic.Bool
 	wantsRole atomic.Bool            // see RefreshRole
+	redials   atomic.Bool            // see Redial
 	wantsInfo atomic.Bool            // see handshake.Promotions.Hurry
 	watch     atomic.Int32           // see watchOff
 	refusals  atomic.Int32           // of acquires and renewals since the last write, up to maxErrors; set by the reader
 	runID     atomic.Pointer[string] // the latest that a server has told
 	bridged   atomic.Bool            // the latest connection is a bridge
-	clustered atomic.Bool            // … to a cluster
 	replica   atomic.Bool            // the server has told that it is one
 	misnamed  atomic.Bool            // once true, it stays true
 
@@ -151,7 +154,7 @@ type Node struct {
 // Open makes a node that dials and greets as a client with these settings would. It does nothing before Run.
 func Open(o Options, settings *redis.Options) *Node {
 	o.Scripts = append(slices.Clip(o.Scripts), wire.WakingProbe, wire.WriteProbe)
-	o.Dates, o.Memory = cmp.Or(o.Dates, new(slotdate.Book)), cmp.Or(o.Memory, new(eviction.Book))
+	o.Memory = cmp.Or(o.Memory, new(eviction.Book))
 	n := &Node{Options: o, settings: settings, wake: make(chan struct{}, 1), exited: make(chan struct{}), loan: make(chan *worker, 1)}
 	n.promotions.IsUrgent = func() bool { return n.isWatched() && n.LatestRunID() != "" }
 	n.promotions.WasSeenAsReplica = func(runID string) bool { return n.replica.Load() && runID == n.LatestRunID() }
@@ -183,10 +186,15 @@ func Beside(o Options, settings *redis.Options, client *redis.Client) *Node {
 }
 
 func (n *Node) greeter() handshake.Greeter {
-	return handshake.Greeter{
+	g := handshake.Greeter{
 		Settings: n.settings, Pulse: n.Pulse, Scripts: slices.DeleteFunc(slices.Clone(n.Scripts), n.isLoadedLater),
-		Release: n.Release, Prefix: n.Prefix, Trusted: n.Trusted, Promotions: &n.promotions, AsksPlain: &n.asksPlain,
+		Release: n.Release, Prefix: n.Prefix, Trusted: !n.vetsServer(), Promotions: &n.promotions, AsksPlain: &n.asksPlain,
+		OnlyAsks: n.OnlyAsks,
 	}
+	if n.Router != nil {
+		g.Key = n.Router.OwnKey()
+	}
+	return g
 }
 
 // isLoadedLater reports whether a plain lock can do without a script, so that the first lock need not wait for it.
@@ -195,11 +203,7 @@ func (n *Node) isLoadedLater(s wire.Script) bool {
 }
 
 func (n *Node) newClient(client pipeline.Client) *opaque.Client {
-	return opaque.New(opaque.Config{HasRoom: n.rouse, Renames: n.noteRenaming, Config: cluster.Config{
-		Greeter: n.greeter(), Renew: n.Renew, Timeout: n.Timeout, Clock: n.Clock, Dates: n.Dates, Memory: n.Memory, Life: n.life,
-		CheckPeriod: watchedProbe, RefusedPeriod: idlePeriod, MaxPatience: WatchedPeriod, MaxBusy: maxDials / 2,
-		KnownRun: n.LatestRunID, UrgentTimeout: n.UrgentTimeout,
-	}}, client)
+	return opaque.New(opaque.Config{Greeter: n.greeter(), Timeout: n.Timeout, HasRoom: n.rouse, Renames: n.noteRenaming}, client)
 }
 
 func (n *Node) noteRenaming() {
@@ -218,8 +222,8 @@ func (n *Node) TrackedClient() *redis.Client {
 // Opaque reports whether the node sends through a client, so that connections may end unnoticed.
 func (n *Node) Opaque() bool { return n.bridged.Load() }
 
-// IsCluster reports whether the node sends through a client that spreads its commands over several servers.
-func (n *Node) IsCluster() bool { return n.clustered.Load() }
+// IsCluster returns false, because a Node is one server.
+func (*Node) IsCluster() bool { return false }
 
 // Submit queues a call, or returns why it cannot: the node is down and its fault not stale, or it is overdue and c is an acquire.
 func (n *Node) Submit(c *Call, now clock.Instant) error {
@@ -234,11 +238,9 @@ func (n *Node) enqueue(c *Call, now clock.Instant, mayCarry bool) error {
 	c.at = n.Pulse.Touch(now)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	switch {
-	case n.stopping.Load():
-		return n.Closed
-	case n.fault != nil && !n.faultIsStale(now):
-		return n.fault
+	switch err := n.whyClosed(now); {
+	case err != nil:
+		return err
 	case c.Class == Acquire && n.misnamed.Load():
 		return errRenames
 	case c.Class == Acquire && n.fault == nil: // a stale fault says that the open calls' age is stale too
@@ -255,15 +257,22 @@ func (n *Node) enqueue(c *Call, now clock.Instant, mayCarry bool) error {
 	return nil
 }
 
+// whyClosed returns why the node takes no call at all, or nil. The caller holds n.mu.
+func (n *Node) whyClosed(now clock.Instant) error {
+	switch {
+	case n.stopping.Load():
+		return n.Closed
+	case n.fault != nil && !n.faultIsStale(now):
+		return n.fault
+	}
+	return nil
+}
+
 // Ask queues a command outside any lock. heed is called once, with the reply or the reason why
 // there is none. If Ask returns an error, the node did not take the command, and heed is not
 // called.
 func (n *Node) Ask(args []any, now clock.Instant, heed func(reply wire.Value, err error)) error {
-	q := newQuestion(args, func(a Answer) { heed(a.Reply, a.Err) })
-	if wire.ReleasesCommonValue(n.Release, args) {
-		q.late = wire.Harmful
-	}
-	return n.Submit(&q.Call, now)
+	return n.Submit(NewQuestion(n.Release, args, heed), now)
 }
 
 // AskFirst is like Ask, but the command overtakes all queued calls. heed gets an empty reply if there is none.
@@ -322,6 +331,13 @@ func (n *Node) Introduced() bool { return n.contact.Load() != 0 }
 // RoundTrip returns the smoothed round trip of the latest batches, 0 before the first.
 func (n *Node) RoundTrip() time.Duration { return time.Duration(n.roundTrip.Load()) }
 
+// Fault returns why the node is down, or nil.
+func (n *Node) Fault() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.fault
+}
+
 // Stats is a snapshot of a node.
 type Stats struct {
 	Fault     error // why the node is down; nil if it is not
@@ -332,13 +348,15 @@ type Stats struct {
 	Queued    int
 	Debts     int
 	Carried   uint64 // calls whose callers have written them and read their replies
+
+	Primaries []error // why each primary of a Cluster is not up; those that are up are left out
 }
 
 // Stats returns the state of the node.
 func (n *Node) Stats() Stats {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	s := Stats{Fault: n.fault, Refusing: n.refusal(), RoundTrip: n.RoundTrip(), Queued: n.queue.len()}
+	s := Stats{Fault: n.fault, Refusing: n.Refusal(), RoundTrip: n.RoundTrip(), Queued: n.queue.len()}
 	s.Carried = n.carried.Load()
 	s.Overdue = n.age(n.Pulse.Now()) >= n.Timeout
 	s.Debts = n.ledger.len() + n.ledger.out + n.holds.len() + n.holds.out

@@ -18,13 +18,13 @@ func (q *queue) len() int { return q.urgent.len() + q.others.len() }
 
 func (q *queue) push(c *Call) {
 	if q.len() >= max(minPurge, q.purgeAt) {
-		q.urgent.remove(isDropped)
-		q.others.remove(isDropped)
+		q.urgent.remove((*Call).IsDropped)
+		q.others.remove((*Call).IsDropped)
 		q.purgeAt = 2 * q.len()
 	}
 	switch {
 	case c.isFirst:
-		q.urgent.items = slices.Insert(q.urgent.items, q.urgent.head, c)
+		q.urgent.insert(c)
 	case c.Class == Renew, c.Class == Release:
 		q.urgent.push(c)
 	default:
@@ -36,10 +36,24 @@ func (q *queue) push(c *Call) {
 func (q *queue) take(calls []*Call, limit int) []*Call {
 	for _, f := range [...]*fifo[*Call]{&q.urgent, &q.others} {
 		for len(calls) < limit && f.len() > 0 {
-			if c := f.pop(); !isDropped(c) {
+			if c := f.pop(); !c.IsDropped() {
 				calls = append(calls, c)
 			}
 		}
+	}
+	return calls
+}
+
+// takeIf moves the calls that fit to the end of a list, urgent ones first, until its length is limit.
+func (q *queue) takeIf(calls []*Call, limit int, fits func(*Call) bool) []*Call {
+	for _, f := range [...]*fifo[*Call]{&q.urgent, &q.others} {
+		f.remove(func(c *Call) bool {
+			if !c.IsDropped() && len(calls) < limit && fits(c) {
+				calls = append(calls, c)
+				return true
+			}
+			return c.IsDropped()
+		})
 	}
 	return calls
 }
@@ -48,7 +62,7 @@ func (q *queue) take(calls []*Call, limit int) []*Call {
 func (q *queue) oldest() time.Duration {
 	oldest := never
 	for _, f := range [...]*fifo[*Call]{&q.urgent, &q.others} {
-		for f.len() > 0 && isDropped(f.first()) {
+		for f.len() > 0 && f.first().IsDropped() {
 			f.pop()
 		}
 		if f.len() > 0 {
@@ -57,8 +71,6 @@ func (q *queue) oldest() time.Duration {
 	}
 	return oldest
 }
-
-func isDropped(c *Call) bool { return c.dropped.Load() }
 
 // fifo is a queue. It reuses its memory.
 type fifo[T any] struct {
@@ -78,6 +90,9 @@ func (f *fifo[T]) push(item T) {
 	}
 	f.items = append(f.items, item)
 }
+
+// insert puts items before all others.
+func (f *fifo[T]) insert(items ...T) { f.items = slices.Insert(f.items, f.head, items...) }
 
 func (f *fifo[T]) pop() T {
 	item := f.items[f.head]

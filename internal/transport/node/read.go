@@ -88,12 +88,21 @@ func unasked(v wire.Value) error {
 // hear gives the calls of the next command in a batch their parts of its reply.
 func (c *conn) hear(b *batch, v wire.Value) (last bool) {
 	requests := b.requests[b.answered:][:1+b.requests[b.answered].shared]
+	if requests[0].asking { // if ASKING has failed, the command is redirected again
+		requests[0].asking = false
+		return false
+	}
 	b.answered += len(requests)
 	handedBack := v.Kind == wire.Failure && c.handBack(requests, v)
 	if last = b.answered == len(b.requests); last {
 		c.pop(b, nil) // before the answers, so that the time their owners take is not the server's silence
 	}
 	if handedBack {
+		return last
+	}
+	router := c.node.routerOf(&requests[0])
+	if router != nil && wire.IsRedirection(v) {
+		router.Redirect(requests[0].call, requests[0].cmd, v)
 		return last
 	}
 	identified := c.bridge == nil || b.identifies || c.node.Trusted
@@ -111,7 +120,12 @@ func (c *conn) hear(b *batch, v wire.Value) (last bool) {
 				a.Reply = part
 			}
 		}
-		call.Owner.Answer(call, a)
+		if router != nil {
+			a.Via = Link{&c.node.ended, b.ended}
+			router.Answer(call, a)
+		} else {
+			call.Owner.Answer(call, a)
+		}
 	}
 	return last
 }

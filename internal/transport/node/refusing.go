@@ -7,8 +7,7 @@ import (
 )
 
 // A server may answer and yet refuse every lock, for example because it is full. It counts as refusing until it accepts a SET or a
-// probe, which is a write that changes nothing. A successful script proves nothing, because a full server still extends keys. But
-// in a Cluster any success ends the refusal, so that one full shard does not take the whole node down.
+// probe, which is a write that changes nothing. A successful script proves nothing, because a full server still extends keys.
 //
 // Among three nodes, a refusing server costs no more than a dead server, unless it is a key's gate. It can then lose one wake-up
 // when it begins to refuse or pause. While full it may still grant readers and permits, but keeps no waiting list, so waiters
@@ -25,7 +24,7 @@ func (c *conn) countAnswer(r *request, err error) {
 	switch {
 	case err == nil:
 		c.accepted, c.acceptedAt = call.Key, now
-		if c.node.HasRefused() && r.callsScript() && !c.node.IsCluster() {
+		if c.node.HasRefused() && r.callsScript() {
 			set := wire.Set{Key: wire.KeysOf(r.cmd.Args)[0]}
 			c.probe(wire.WriteProbeArgs(wire.Command{Set: set}))
 			return
@@ -65,7 +64,8 @@ const writeProbePause = 4 * time.Second
 // INFO, so that an idle Locker notices when the server has recovered.
 func (c *conn) probeWrites() {
 	n := c.node
-	if n.refusing.Load() == nil || n.writeProbe == nil || n.replica.Load() {
+	isRefusing := n.refusing.Load() != nil || n.Router != nil && n.HasRefused() // a Cluster adds up the refusals of its members
+	if !isRefusing || n.writeProbe == nil || n.replica.Load() {
 		return
 	}
 	if now := n.Clock(); min(now.Since(n.refusedAt), now.Since(c.probedAt)) >= writeProbePause {
@@ -81,10 +81,13 @@ func (c *conn) probe(args []any) {
 	}
 	n := c.node
 	c.probedAt = n.Clock()
-	_ = n.Ask(args, c.probedAt, func(reply wire.Value, err error) { // Ask fails only if this connection is ending
+	q := newQuestion(args, func(a Answer) {
 		c.probing.Store(false)
-		if err == nil && wire.PassesWriteProbe(reply) && !n.replica.Load() { // a reply comes on the reader, which owns the count
+		passes := wire.PassesWriteProbe(a.Reply) || n.Router != nil && wire.IsRedirection(a.Reply) // the key has left this member
+		if a.Err == nil && passes && !n.replica.Load() {                                           // a reply comes on the reader, which owns the count
 			n.countRefusal(nil)
 		}
 	})
+	q.isLocal = true
+	_ = n.Submit(&q.Call, c.probedAt) // it fails only if this connection is ending
 }

@@ -43,8 +43,8 @@ func (c *conn) rewrite() {
 	}
 	wanted := requests[:0]
 	for _, r := range requests {
-		if isDropped(r.call) {
-			r.call.reject(errDropped)
+		if r.call.IsDropped() {
+			r.call.Reject(errDropped)
 		} else {
 			c.out.loadFor(r.cmd.Args)
 			wanted = append(wanted, r)

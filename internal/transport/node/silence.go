@@ -31,7 +31,7 @@ func (w *worker) watchSilence(s connState, now pulse.Moment) (wait time.Duration
 // pauseAfterDial returns how long to wait for the next dial if the dial that begins now does not help.
 func (w *worker) pauseAfterDial(s connState, now pulse.Moment) time.Duration {
 	isSpare := w.hasDialedInVain(s) && now.Clock.Since(w.dialer.began.Clock) < besidePeriod
-	if w.IsCluster() && !isSpare {
+	if w.Router != nil && !isSpare {
 		return w.patience()
 	}
 	return besidePeriod
@@ -185,7 +185,9 @@ func (n *Node) patienceWith(timeout time.Duration) time.Duration {
 // seeksAnotherServer reports whether the server refuses everything. It may have become a replica in a
 // failover, and then a new connection leads to the primary. If the address also leads to replicas, the node thus gives
 // up a full primary for a replica, and its locks are lost.
-func (w *worker) seeksAnotherServer() bool { return w.refusing.Load() != nil && !w.Opaque() }
+func (w *worker) seeksAnotherServer() bool {
+	return w.refusing.Load() != nil && !w.Opaque() && w.Router == nil
+}
 
 // replacement returns a connection that was made beside the present one and should take over, or nil.
 func (w *worker) replacement(c *conn, s connState, now pulse.Moment) *conn {

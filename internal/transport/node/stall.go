@@ -63,6 +63,7 @@ func (c *conn) beginStall(since pulse.Moment) bool {
 // givenUp replaces each call that beginStall has failed. The server may still answer that call, and givenUp discards the reply.
 var givenUp = func() *Call {
 	q := newQuestion(nil, func(Answer) {})
+	q.isLocal = true
 	q.Drop()
 	return &q.Call
 }()

@@ -101,7 +101,7 @@ func (w *worker) track(now pulse.Moment) {
 	}
 	t.open = true
 	t.asked = now
-	ctx, cancel := context.WithTimeout(context.Background(), contactTimeouts*w.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), ContactTimeouts*w.Timeout)
 	t.cancel = cancel
 	w.client.Go(func() { w.askClient(ctx, t) })
 }
@@ -163,7 +163,7 @@ func (n *Node) askClient(ctx context.Context, t *tracker) {
 // last reported. The result is a connection of the node's own if the node can dial the same server, and otherwise a
 // bridge through the client.
 func (n *Node) connectLikeClient(ctx context.Context, runID string) (*conn, error) {
-	own, err := n.connect(ctx, contactTimeouts*n.Timeout)
+	own, err := n.connect(ctx, ContactTimeouts*n.Timeout)
 	if err != nil {
 		return n.connectThroughClient(ctx, false)
 	}

@@ -35,7 +35,7 @@ type worker struct {
 	holdsPulse  bool
 
 	// reported is what the hooks have been told of the node's health. Only [worker.report] changes it.
-	reported reports
+	reported Reports
 
 	timer    *time.Timer
 	timerAt  clock.Instant
@@ -59,7 +59,7 @@ type state func() state
 func (n *Node) Run() error {
 	defer close(n.exited)
 	n.Chance.Yield(n.Index) // the workers start together, and a test may want them in order
-	w := &worker{Node: n, dialer: newDialer(n), connectBy: contactTimeouts * n.Timeout, exitBy: never}
+	w := &worker{Node: n, dialer: newDialer(n), connectBy: ContactTimeouts * n.Timeout, exitBy: never}
 	w.timer = time.AfterFunc(never, w.onTimer)
 	defer w.timer.Stop()
 	for next := w.dialing(); next != nil; {
@@ -104,11 +104,11 @@ func (w *worker) serving() state {
 			c.drain() // its replies may have arrived, although the reader has not run yet
 			c.suspectOldest(true)
 			w.raiseExtraTime(s, now)
-			c.close(broken(errSilent))
+			c.close(Broken(errSilent))
 			return w.begin(next)
 		case s.err != nil:
 			c.awaitReleases(s)
-			c.close(broken(s.err))
+			c.close(Broken(s.err))
 			w.connectionLost(s.err, now)
 			return w.dialing
 		case w.untilTimeout(s, now) <= 0:
@@ -143,7 +143,7 @@ func (w *worker) stalled() state {
 		}
 		switch s := c.state(); {
 		case s.err != nil:
-			c.close(broken(s.err))
+			c.close(Broken(s.err))
 			return w.dialing
 		case left <= 0 && !w.stopped():
 			c.close(w.errSlow)
@@ -221,22 +221,24 @@ func (w *worker) begin(c *conn) state {
 	if c.likeClient {
 		w.tracker.reached = ""
 	}
-	w.clustered.Store(c.bridge != nil && c.bridge.link.IsCluster())
-	w.clusterMember.Store(!w.IsCluster() && c.greeting.Identity.Mode == wire.ClusterMode)
-	if !w.IsCluster() && c.runID() != "" { // this server may get locks that a Cluster at the same address never had
-		w.Dates.Abandon()
-	}
+	w.clusterMember.Store(c.greeting.Identity.Mode == wire.ClusterMode)
 	c.noteMemory(c.greeting.Info)
 	c.askedRole = c.asked.Clock
 	w.measured(c.greeting.RoundTrip)
 	w.goUp()
-	c.meet(c.greeting.Identity, c.asked.Clock, true)
+	if w.Router != nil {
+		c.known.Store(true)      // the Router judges each reply
+		c.out.single.Store(true) // a script's keys must share a slot
+		w.Router.Greeted(c.greeting.Identity, c.asked.Clock)
+	} else {
+		c.meet(c.greeting.Identity, c.asked.Clock, true)
+	}
 	w.introduce()
 	if c.bridge == nil {
 		ctx, cancel := context.WithCancel(w.life)
 		c.replies = wire.NewReader(c)
 		go c.read(cancel)
-		if c.socket.Origin.Host != "" {
+		if c.socket.Origin.Host != "" && w.Router == nil { // the Cluster says which server is a shard's primary
 			w.lookUps.Go(func() { w.followName(ctx, c) })
 		}
 	}
@@ -246,7 +248,7 @@ func (w *worker) begin(c *conn) state {
 // send writes what is due as one batch, and returns the time until more is due.
 func (w *worker) send(c *conn, s connState, now pulse.Moment) (wait time.Duration) {
 	if c.bridge != nil && c.bridge.doubted.Swap(false) { // alone, so that no call can keep a restart from being noticed
-		c.askInfo(now)
+		c.askInfo(nil, now)
 		c.flush(now)
 		return 0
 	}
@@ -271,6 +273,10 @@ func (w *worker) send(c *conn, s connState, now pulse.Moment) (wait time.Duratio
 func (w *worker) collect(now pulse.Moment) (wait time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.holdsBack() {
+		w.calls = w.queue.takeIf(w.calls[:0], maxChunk, (*Call).mayPass)
+		return never
+	}
 	room := maxChunk
 	if w.queue.len() > 0 {
 		room /= 2
@@ -312,6 +318,9 @@ func (w *worker) look() pulse.Moment {
 	now := w.Pulse.Moment()
 	if !w.stopped() && w.stopping.Load() {
 		w.exitBy, w.dialAt, w.lastDial = now.Pulse+2*w.Timeout, now.Clock, true
+	}
+	if w.redials.Load() {
+		w.leaveServer(now)
 	}
 	w.sweepDebts(now.Clock)
 	return now

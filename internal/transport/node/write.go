@@ -15,7 +15,7 @@ func (c *conn) prepare(calls []*Call, rewrites bool, now pulse.Moment) {
 		c.out.addOwn(auth, func(Answer) {}) // if it fails, so do the calls that need it
 	}
 	if c.needsInfo(calls, rewrites, now) {
-		c.askInfo(now)
+		c.askInfo(calls, now)
 	}
 	if rewrites {
 		c.rewrite()

@@ -106,22 +106,6 @@ func (b *Book) Predecessor(s Server) (run string, seen clock.Instant) {
 	return "", seen
 }
 
-// Witnesses returns the runs that may yet prove a failover lossless: each owner, even one that is silent, and its predecessor.
-func (b *Book) Witnesses() (runs []string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.dates == nil {
-		return nil
-	}
-	for _, o := range b.dates.owners {
-		runs = append(runs, o.Run)
-		if f := o.latestFailover(); f != nil {
-			runs = append(runs, f.from.Run)
-		}
-	}
-	return runs
-}
-
 // Prove records what the two servers of a failover say, and reports whether that proves that no key was lost. The
 // successor must have been asked after the former primary had answered. Further calls can narrow down how far the successor's
 // clock may be ahead, and so how early keys may expire.

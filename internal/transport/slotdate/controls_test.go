@@ -40,7 +40,7 @@ var clauses = map[string]clause{
 	"no full synchronization":     {"failover.go", "!former.continues(f.from)", "false"},
 	"the successor's history":     {"failover.go", "former.history != successor.history", "false"},
 	"the predecessor's exports":   {"failover.go", "exportedAt: o.exportedAt", "exportedAt: longAgo"},
-	"its latest exports":          {"failover.go", "former.hasExportedSince(f.from)", "false"},
+	"its latest exports":          {"failover.go", "former.HasExportedSince(f.from)", "false"},
 	"the successor's exports":     {"failover.go", "next.exportedAt = now", ""},
 	"earlier failovers":           {"failover.go", "slices.Clone(o.failovers)", "[]failover{}"},
 	"the successor's clock":       {"failover.go", "max(0, successor.clock.Sub(former.clock))", "0"},

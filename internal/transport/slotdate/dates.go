@@ -112,7 +112,7 @@ func (d *dates) recognize(p Primary, t Topology, now moment) (o owner, former in
 	for i, was := range d.owners {
 		switch {
 		case s.is(was.Server):
-			if s.hasExportedSince(was.Server) {
+			if s.HasExportedSince(was.Server) {
 				was.exportedAt = now
 			}
 			was.Server = s

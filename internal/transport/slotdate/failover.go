@@ -35,7 +35,7 @@ func (s Server) continues(was Server) bool {
 // succeededBy returns the record for s, the primary that has taken over the slots of o in a failover.
 func (o owner) succeededBy(s Server, now moment) owner {
 	next := owner{Server: s, exportedAt: o.exportedAt}
-	isBackUnchanged := func(f failover) bool { return f.from.Run == s.Run && !s.hasExportedSince(f.from) }
+	isBackUnchanged := func(f failover) bool { return f.from.Run == s.Run && !s.HasExportedSince(f.from) }
 	if s.hasEverExported() && !slices.ContainsFunc(o.failovers, isBackUnchanged) {
 		next.exportedAt = now
 	}
@@ -54,7 +54,7 @@ func (f failover) leadBy(former, successor Server) time.Duration {
 	case former.Run != f.from.Run: // the former primary has restarted, perhaps from a snapshot without its last writes
 	case !former.continues(f.from): // it has needed a full synchronization, or follows no other server yet
 	case former.history != successor.history: // it is not a replica of the successor
-	case former.hasExportedSince(f.from): // it may have moved keys to another shard, which the successor would not know
+	case former.HasExportedSince(f.from): // it may have moved keys to another shard, which the successor would not know
 	case former.clock.IsZero() || successor.clock.IsZero():
 	default:
 		return max(0, successor.clock.Sub(former.clock))

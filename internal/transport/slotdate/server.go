@@ -85,7 +85,7 @@ func (s Server) is(other Server) bool {
 	return s.Run == other.Run && s.formerHistory == other.formerHistory
 }
 
-// hasExportedSince reports whether s may have moved keys or slots to another shard since the given earlier description of it.
-func (s Server) hasExportedSince(was Server) bool { return !s.counted || s.counts != was.counts }
+// HasExportedSince reports whether s may have moved keys or slots to another shard since the given earlier description of it.
+func (s Server) HasExportedSince(was Server) bool { return !s.counted || s.counts != was.counts }
 
 func (s Server) hasEverExported() bool { return !s.counted || s.counts.exports != "" }

@@ -1,46 +1,39 @@
-// Package cluster makes the primaries behind a cluster client pose as one server. It does not depend on package node.
-// [Cluster.Greet] discovers the primaries, and returns a [Link] that lasts for as long as they stay the same.
+// Package cluster makes the primaries of a Redis Cluster pose as one server. A [Cluster] routes each call to a member: an ordinary
+// [node.Node] with a socket to one primary. So a shard that stalls delays no other, and the socket proves who has answered.
 //
-// # The rule for votes
+// # The three rules
 //
-// If a pipeline includes INFO, and the servers permit the commands of the discovery, [Link.Send] returns a vote only if both
-// of these hold:
+// One goroutine runs all discoveries. Each asks every primary for INFO and for its own map of slots, and tells the restart guard
+// the result before any call goes on.
 //
-//  1. The server that gave it is a primary of the Link, with the same run. A successful renewal counts from any server.
-//  2. A check of all primaries that are up has passed, which began less than CheckPeriod (250 ms) before the vote was sent.
-//     Otherwise primary A could restart empty unseen and pass its slots to B, whose votes would satisfy the first condition.
-//     That danger remains for a primary that is down (docs/limits.md), because awaiting it would stop all other shards.
-//     A check that has only begun proves nothing, and after a check has failed, no earlier check covers further votes.
-//     If a pipeline outlasts the node timeout in real time, its votes count as sent at its end.
+//  1. A socket gets calls only while the guard knows its run, as a primary. Each reply is compared with that run. A member asks
+//     for run and role whenever it connects, and as often as a plain node does. It also asks ahead of its acquires, every 250 ms,
+//     because a proxy may keep a socket while the server behind it changes.
+//  2. A call goes to its slot's owner by the latest discovery. After MOVED it waits for a discovery. Otherwise primary A could
+//     restart empty unseen and pass its slots to B, whose votes would satisfy the first rule. A slot can also return without MOVED,
+//     as after a cancelled move. So if a member has exported keys since the latest discovery, its votes wait for the next.
+//  3. After ASK a call follows at once, and its slot loses its date. A server without slots gets no acquire.
 //
-// Each kind of client meets the first condition in its own way:
-//
-//   - With the application's client, each acquire and renewal is followed by a script that names its server.
-//   - The client of a URL knows the run behind its connections to a nearby server, and stamps each reply with that run. Once
-//     stamp and script have named the same run for a primary, the Link omits the script there. A stamp does not tell the server's
-//     role, but a URL lets no replica answer. If a proxy keeps a connection while the server behind it changes, the stamp is wrong.
-//     Only the next check notices the change, and the next Link then sends the script again.
-//   - If a primary refuses the script, the primaries are asked directly after the votes, which takes another round trip.
+// A primary that does not answer a discovery may have restarted unseen (docs/limits.md), but awaiting it would stop all other shards.
 //
 // # Other promises
 //
 //   - The run of the single server changes when any primary restarts, fails over, joins or leaves. If a second primary is silent
 //     at that time, it may have restarted too, so its holders lose their locks unless it answers within about 2 s.
-//   - If the greeting has found a primary down or paused, commands for its keys fail at once, and the other keys are served.
 //   - Whatever fails, a slot's date (the time since which it has lost no key) is never earlier than package slotdate allows.
+//   - Calls for one key keep their order, unless a server redirects them or they wait for a hook. A call that was dropped is not
+//     written after a later one even then, and a command runs at most once.
+//   - A former primary's queued calls and debts go to its successor. Its open calls fail with [node.ErrBroken].
 //
 // # Traffic
 //
-// A URL's client asks each new connection who it is, which takes a round trip. A busy Link asks every primary up
-// to eight times a second, and sends about ten requests a second to each while another primary is down. Every 30 s it
-// asks for the slots and for each primary's statistics. INFO goes straight to the servers of a ClusterClient, so its
-// hooks do not see that. To find the successor of a dead primary, the client's map of slots is reloaded, which opens up to
-// five connections a second, and at most 128 at a time. If all primaries were up in the previous discovery, and one stays
-// silent after another has answered, the silent primary is asked a second time.
+// There is one connection to each primary. A second, the spare, lasts for 10 s after a primary has been slow to answer a discovery.
+// A discovery sends each primary three commands: every 30 s, and at once after a sign of change. While a primary is unreachable, one
+// other is asked for its map four times a second, which is a glance.
 //
 // # Reading order
 //
-// topology.go has the primaries as values, and discovery.go and names.go find them. cluster.go greets them, and link.go and
-// check.go apply the rule for votes. route.go reaches a single primary, reload.go renews the client's map of slots, and dates.go
-// gathers the facts about which slots may lack keys. rejoin.go and pause.go find out whether a primary takes writes.
+// Follow a call through route.go, trust.go and detour.go. cluster.go has the goroutine of the discoveries, which ask in survey.go,
+// decide in slots.go and topology.go, and publish in discovery.go. member.go has the nodes' lives, and health.go says if they are up.
+// dates.go, promotions.go and rejoin.go gather further facts for the guard. client.go and names.go are about the application's client.
 package cluster

@@ -1,152 +1,284 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 
-	"github.com/redis/go-redis/v9"
-
-	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
+	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A discovery takes a primary's name from any server's map of slots, and its INFO from wherever the client's own map leads. During
-// a failover from A to B, the first map may still name A while the client already reaches B. A's name with B's run_id would look
-// like a restart of A. So a primary that shows a new run is asked for its own name.
+// A hook of the application's client may rename keys. Programs that lock through that client then use the new names, and so must
+// we. A name may depend on the key or on the caller's ctx, and a hook may refuse a command before it renames anything, so no sample
+// tells the name. Each acquire therefore asks the server, through the client, under which names its keys arrive. The first answer
+// fixes a prefix and a suffix, which all later commands get, and an acquire with another answer fails.
+//
+// Once these are fixed, the question goes beside the acquire, whose reply waits for it. After a failure it goes before the acquire
+// instead, until a question succeeds, or for good once a key has had another name.
 
-// completed returns slots, unless that map lacks a primary of former. During a failover, a server may hear that A has stepped down
-// before it hears that B has taken over, and its map then omits the shard. completed asks A, and returns A's map if that map has
-// the shard.
-func (c *Cluster) completed(ctx context.Context, slots []redis.ClusterSlot, former *topology) []redis.ClusterSlot {
-	if former == nil {
-		return slots
-	}
-	missing := slices.DeleteFunc(former.up(), func(p primary) bool { return p.isCoveredBy(slots) })
-	if len(missing) == 0 {
-		return slots
-	}
-	server := c.witnesses.of(missing[0].id.RunID)
-	if server == nil {
-		return slots
-	}
-	answer := askEach(c.sender, 1, func(int) (wire.Value, error) { return c.sender.Ask(ctx, server, clusterSlots) })
-	r, _ := pulse.Receive(ctx, c.cfg.Pulse, c.patience()/2, answer) // only briefly: a primary that was removed may never answer
-	if own := readSlots(r.reply); missing[0].isCoveredBy(own) {
-		return own
-	}
-	return slots
+var namesScript = wire.ScriptOf("return KEYS")
+
+const runScript = "return redis.call('INFO', 'server')"
+
+// affixes are what the hooks put around a key.
+type affixes struct {
+	prefix, suffix string
+	isFixed        bool // they come from a lock's key, and not from a question such as Check asks
 }
 
-func (p primary) isCoveredBy(slots []redis.ClusterSlot) bool {
-	return slices.ContainsFunc(slots, func(s redis.ClusterSlot) bool {
-		return slices.ContainsFunc(p.slots, func(own redis.ClusterSlot) bool { return s.Start <= own.End && own.Start <= s.End })
-	})
+// names is what is known of the hooks.
+type names struct {
+	affixes  atomic.Pointer[affixes] // nil before the first answer
+	misnamed atomic.Pointer[error]   // why the latest answer was not accepted, or nil
+
+	hasFailed   atomic.Bool // the latest question
+	wasMisnamed atomic.Bool
+	areAlike    atomic.Bool // all kinds of command were seen to get the same name
+	hidesRun    atomic.Bool // the servers refuse runScript
+
+	turn   atomic.Pointer[chan struct{}] // is closed when the latest question outside a lock has been queued
+	open   atomic.Int32
+	asking sync.WaitGroup // the goroutines of submitWithName
 }
 
-// confirmNames calls [Cluster.confirm] for each primary of t that has a new run, and counts the primary as down if that fails.
-// before has the primaries of t as they were before they answered. A first discovery (former is nil) knows no members yet. So it
-// confirms only a primary that has answered from another address than the announced one, and ignores a failure.
-func (c *Cluster) confirmNames(ctx context.Context, t *topology, before []primary, former *topology) {
-	confirmed := slices.Clone(t.primaries)
-	results := askEach(c.sender, len(before), func(i int) (_ wire.Value, err error) {
-		p := confirmed[i]
-		if p.run != before[i].run && (former != nil || c.otherServerFor(p, p.info) != nil) {
-			confirmed[i], err = c.confirm(ctx, p, former)
-		}
-		return wire.Value{}, err
-	})
-	for range before {
-		r := <-results
-		switch {
-		case r.err == nil:
-			t.primaries[r.index] = confirmed[r.index]
-		case former != nil:
-			t.primaries[r.index] = before[r.index]
-			t.primaries[r.index].err = r.err
-		}
+func (c *Cluster) naming() (n wire.Naming) {
+	if a := c.names.affixes.Load(); a != nil {
+		n.Prefix, n.Suffix = a.prefix, a.suffix
 	}
-}
-
-// keepNames gives each primary whose run_id is known the name that it has in former. It takes the place of confirmNames if
-// the client lists the slots itself, as a FailoverClusterClient does, because those servers have no map of slots to ask for.
-func (t *topology) keepNames(former *topology) {
-	for i := range t.primaries {
-		p := &t.primaries[i]
-		for _, was := range former.primaries {
-			name, isSameRun := strings.CutSuffix(was.run, wire.PrimaryRun("", p.id.RunID))
-			if p.err == nil && isSameRun && t.find(name) == nil {
-				p.name, p.run = name, was.run
-			}
-		}
-	}
-}
-
-// confirm asks the server that has answered for p for its own map of slots, and returns p with the name that it finds there. The
-// name must belong to a known member of the shard. When a primary dies, the Cluster goes on announcing its address. If an
-// unrelated server then takes that address, its new run_id would otherwise pass for a restart of the primary.
-func (c *Cluster) confirm(ctx context.Context, p primary, former *topology) (_ primary, err error) {
-	server := c.witnesses.of(p.id.RunID)
-	isDirect := server != nil
-	if !isDirect { // the client reached a replica, which redirected the question; so ask that replica for the primary's name
-		if server, err = c.primaryOf(ctx, p.route); err != nil {
-			return p, err
-		}
-	}
-	reply, err := c.sender.Ask(ctx, server, clusterSlots)
-	if err != nil {
-		return p, wire.Redact(err)
-	}
-	own := newTopology(readSlots(reply), nil)
-	isKnown := func(other primary) bool { return former != nil && former.find(other.name) != nil }
-	switch owner := own.ownerOf(wire.Slot(p.route)); {
-	case owner != nil && p.mayBeCalled(owner.name, former):
-		p.name, p.run = owner.name, wire.PrimaryRun(owner.name, p.id.RunID)
-	case own.find(p.name) != nil: // the slot has moved
-	case slices.ContainsFunc(own.primaries, isKnown):
-		return p, errStaleSlots
-	default:
-		return p, errStranger
-	}
-	if !isDirect {
-		return p, nil
-	}
-	info, err := c.infoFrom(ctx, server, runAndRoleApart) // if the server has stepped down since INFO, its map named its successor
-	if err == nil && !p.isStill(info.Text) {
-		err = errStaleSlots
-	}
-	return p, wire.Redact(err)
-}
-
-func (p primary) mayBeCalled(name string, former *topology) bool {
-	if former != nil {
-		if was := former.ownerOf(wire.Slot(p.route)); was != nil && was.name == name {
-			return true
-		}
-	}
-	return slices.ContainsFunc(p.slots[0].Nodes, func(n redis.ClusterNode) bool { return n.ID == name })
-}
-
-// otherServerFor returns the server that has given this reply to INFO, if that server is known and is not at the address of p.
-func (c *Cluster) otherServerFor(p primary, info string) *redis.Client {
-	server := c.witnesses.of(wire.RunOf(info))
-	if server == nil || p.addr() == server.Options().Addr || p.addr() == server.Options().NodeAddress {
-		return nil
-	}
-	return server
-}
-
-// successorOf returns the present primary of a key, if this reply to INFO comes from its predecessor, and otherwise nil. Suppose a
-// discovery has seen B replace A, but the client's map still leads to A, which has not heard of the failover and answers as a
-// primary. Going back from B to A would look like a second failover, and one that has lost keys.
-func (c *Cluster) successorOf(info, key string) *redis.Client {
 	t := c.topology.Load()
-	if t == nil {
+	n.IsColocated = t != nil && t.isClusterMode
+	return n
+}
+
+// needsName reports whether the client must be asked for the names of a call's keys.
+func (c *Cluster) needsName(call *node.Call) bool {
+	if c.Client == nil {
+		return false
+	}
+	known := c.names.affixes.Load()
+	if known != nil && known.isFixed {
+		return call.Class == node.Acquire && c.Client.hasHooks(false)
+	}
+	if c.Client.hasHooks(true) {
+		return call.FirstKey() != ""
+	}
+	c.names.affixes.CompareAndSwap(known, &affixes{isFixed: call.Class != node.Question})
+	return false
+}
+
+// submitWithName is Submit for a call whose keys a hook may rename.
+func (c *Cluster) submitWithName(call *node.Call) error {
+	ctx := context.Background()
+	if caller, ok := call.Owner.(node.Caller); ok && caller.Context() != nil {
+		ctx = context.WithoutCancel(caller.Context()) // a breaker would count a cancelled question as a failure
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.Stopping() {
+		return c.Closed
+	}
+	queued := make(chan struct{})
+	var earlier *chan struct{}
+	if call.Class == node.Question { // these keep their order
+		earlier = c.names.turn.Swap(&queued)
+	}
+	c.names.asking.Go(func() { c.sendWithName(ctx, call, earlier, queued) })
+	return nil
+}
+
+// sendWithName submits a call once earlier is closed, if there is one, and closes queued then. It answers the call.
+func (c *Cluster) sendWithName(ctx context.Context, call *node.Call, earlier *chan struct{}, queued chan struct{}) {
+	cmd, wanted := call.Owner.Take(call)
+	if !wanted {
+		close(queued)
+		return
+	}
+	d := c.newDetour(call, cmd)
+	d.answers = make(chan node.Answer, 1)
+	known := c.names.affixes.Load()
+	asksFirst := known == nil || !known.isFixed || c.names.hasFailed.Load() || c.names.wasMisnamed.Load()
+	var run string
+	var err error
+	if asksFirst {
+		run, err = c.askNames(ctx, d)
+	}
+	if earlier != nil {
+		<-*earlier
+	}
+	if err == nil {
+		err = c.submit(&d.Call, c.Clock())
+	}
+	if close(queued); err != nil {
+		call.Reject(err)
+		return
+	}
+	if !asksFirst {
+		run, err = c.askNames(ctx, d)
+	}
+	a := <-d.answers
+	if a.Err == nil && a.Reply.Kind != wire.Failure && call.Class == node.Acquire {
+		// The guard has judged the shard of the key without its prefix.
+		if err = cmp.Or(err, c.checkRun(run), c.Memory.Danger("", c.naming().Name(d.FirstKey()))); err != nil {
+			a = node.Answer{Err: err} // so the owner rolls back
+		}
+	}
+	call.Owner.Answer(call, a)
+}
+
+// askNames asks for the names of a command's keys, and returns an error unless those are the names that we use. run is that of the
+// server which the client has reached, or "" if it was not asked.
+func (c *Cluster) askNames(ctx context.Context, d *detour) (run string, err error) {
+	c.names.open.Add(1)
+	defer c.names.open.Add(-1)
+	keys := wire.KeysOf(wire.Naming{IsColocated: c.naming().IsColocated}.Apply(d.args()))
+	stored, run, err := c.echo(ctx, keys)
+	if err == nil {
+		err = c.learn(keys, stored, d.Class != node.Question)
+	} else if !pipeline.IsHookError(err) {
+		c.Client.reload() // its map may lead to a primary that is gone
+	}
+	c.names.hasFailed.Store(err != nil)
+	_, isMisnamed := errors.AsType[misnamedError](err)
+	if isMisnamed {
+		c.names.wasMisnamed.Store(true)
+		c.names.misnamed.Store(&err)
+	}
+	if isMisnamed || err == nil && c.names.misnamed.Swap(nil) != nil {
+		c.rouse()
+	}
+	return run, err
+}
+
+// echo returns the names under which keys arrive at their server through the client.
+func (c *Cluster) echo(ctx context.Context, keys []string) (stored []string, run string, err error) {
+	commands := [][]any{namesScript.ByEval(namesScript.OnKeys(keys))}
+	isFirst := !c.names.areAlike.Load()
+	// A wrapper may turn to another client at any time, and a DialHook leads elsewhere from the start.
+	asksRun := (isFirst || c.Client.isWrapped()) && !c.names.hidesRun.Load()
+	if asksRun {
+		commands = append(commands, []any{"eval", runScript, 1, keys[0]})
+	}
+	if isFirst { // this SET stores nothing, because its key has expired in 1970
+		commands = append(commands, namesScript.OnKeys(keys[:1]), []any{"set", keys[0], "", "nx", "pxat", 1})
+	}
+	sender := pipeline.Sender{Client: c.Client.outer, Timeout: c.Timeout, Pulse: c.Pulse, Returned: func(int) {}}
+	replies, sent, err := sender.SendAndShow(ctx, commands)
+	switch {
+	case pipeline.WasClosed(err): // an idle connection of the client has died
+		return nil, "", node.Broken(err)
+	case err != nil:
+		return nil, "", wire.Explain(err)
+	case wire.IsRedirection(replies[0]): // go-redis returns that if the next server does not reply
+		return nil, "", node.Broken(errors.New("the client could not follow a redirection"))
+	case replies[0].Kind == wire.Failure:
+		return nil, "", wire.Explain(wire.Redact(replies[0].Err()))
+	}
+	for _, name := range replies[0].List {
+		stored = append(stored, name.Text)
+	}
+	if asksRun {
+		run = wire.RunOf(replies[1].Text)
+		c.names.hidesRun.Store(wire.IsLasting(replies[1].Err()) && !wire.IsAboutKey(replies[1].Err()))
+	}
+	if isFirst {
+		err = c.checkAlike(ctx, keys, stored, commands, sent)
+	}
+	return stored, run, err
+}
+
+// checkAlike makes sure that the hooks have renamed all commands of a pipeline alike, and that they do the same outside pipelines.
+// Otherwise other programs may lock a key under either name.
+func (c *Cluster) checkAlike(ctx context.Context, keys, stored []string, commands [][]any, sent []pipeline.Command) error {
+	nameIn := func(i int) string { return fmt.Sprint(sent[i].Args()[wire.FirstKeyIndex(commands[i])]) }
+	for i := range commands {
+		if nameIn(i) != nameIn(0) {
+			return misnamed("renames %.80q to %.80q in EVAL, but to %.80q in %s: rename it in all commands",
+				keys[0], nameIn(0), nameIn(i), strings.ToUpper(commands[i][0].(string)))
+		}
+	}
+	var single []string
+	ctx, cancel := context.WithTimeout(ctx, c.Pulse.Allow(c.Timeout))
+	defer cancel()
+	err := pipeline.Safely("the client", func() (err error) {
+		single, err = c.Client.outer.Eval(ctx, namesScript.Body, slices.Clone(keys)).StringSlice()
+		return err
+	})
+	if err != nil {
+		return wire.Explain(wire.Redact(err))
+	}
+	if !slices.Equal(single, stored) {
+		return misnamed("names the key %.80q in a pipeline, but %.80q outside: rename it in ProcessHook and ProcessPipelineHook", stored, single)
+	}
+	c.names.areAlike.Store(true)
+	return nil
+}
+
+// learn returns an error unless the stored names of keys have the fixed affixes. If there are none yet, it takes them from the first key.
+func (c *Cluster) learn(keys, stored []string, fixes bool) error {
+	if len(stored) != len(keys) {
+		return fmt.Errorf("the client has returned %d names for %d keys", len(stored), len(keys))
+	}
+	known := c.names.affixes.Load()
+	found := known
+	if known == nil || !known.isFixed {
+		found = affixesOf(keys[0], stored[0])
+		found.isFixed = fixes
+	}
+	for i, key := range keys {
+		if stored[i] != found.prefix+key+found.suffix {
+			return misnamed("renames %.80q to %.80q, but only one prefix and suffix for all keys are safe, here %.80q and %.80q: "+
+				"put what differs, such as the tenant, into the name of the lock", key, stored[i], found.prefix, found.suffix)
+		}
+		if wire.Slot(stored[i]) != wire.Slot(key) { // the guard looks dates up by the key without its prefix
+			c.Dates.Abandon()
+		}
+	}
+	if found != known && !c.names.affixes.CompareAndSwap(known, found) {
+		return c.learn(keys, stored, fixes)
+	}
+	return nil
+}
+
+// affixesOf returns what stands around a key in its stored name. If the key is not in it, the result fits no key.
+func affixesOf(key, stored string) *affixes {
+	if prefix, ok := strings.CutSuffix(stored, key); ok { // also if the prefix contains the key
+		return &affixes{prefix: prefix}
+	}
+	if prefix, suffix, ok := strings.Cut(stored, key); ok {
+		return &affixes{prefix: prefix, suffix: suffix}
+	}
+	return new(affixes)
+}
+
+// checkRun returns an error if the client has reached a server that none of our sockets leads to.
+func (c *Cluster) checkRun(run string) error {
+	if run == "" {
 		return nil
 	}
-	p, history := t.ownerOf(wire.Slot(key)), wire.InfoField(info, "master_replid")
-	if p == nil || history == "" || wire.InfoField(p.info, "master_replid2") != history {
-		return nil
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, m := range c.members {
+		if told, _ := m.known(); told.run == run {
+			return nil
+		}
 	}
-	return c.witnesses.of(p.id.RunID)
+	c.names.areAlike.Store(false) // so the next acquire asks again
+	return errElsewhere
+}
+
+var errElsewhere = errors.New("the client reaches another server than its options lead to, as with a DialHook, or a wrapper " +
+	"that replaces its client: give New a ClusterClient whose Addrs and Dialer lead to the Cluster")
+
+// misnamedError says that the hooks do not give each lock one name.
+type misnamedError struct{ error }
+
+func misnamed(format string, args ...any) error {
+	return misnamedError{fmt.Errorf("a lock could get two holders, because a hook of the client "+format, args...)}
 }

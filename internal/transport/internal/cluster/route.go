@@ -2,179 +2,227 @@ package cluster
 
 import (
 	"context"
-	"strconv"
-	"strings"
+	"errors"
+	"time"
 
-	"github.com/redis/go-redis/v9"
-
-	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A cluster client sends INFO to an arbitrary server. A question for a particular primary therefore needs a route: a
-// key in one of that primary's slots. A ClusterClient exposes the client that it uses for the key's primary. A wrapper
-// does not, so the question is sent as a script that declares the key. The server then checks the user's right to the
-// key, although the script does not touch the key.
+// staleFailure is the age from which a failed discovery rejects no call. Run would have repeated it, had this process not been frozen.
+const staleFailure = 2 * time.Second
 
-// clusterClient is a *redis.ClusterClient, or a type that embeds one.
-type clusterClient interface {
-	MasterForKey(ctx context.Context, key string) (*redis.Client, error)
-	ReloadState(ctx context.Context)
-	Options() *redis.ClusterOptions
+// Submit queues a call at the primary of its key, or returns why it cannot.
+func (c *Cluster) Submit(call *node.Call, now clock.Instant) error {
+	if c.needsName(call) {
+		return c.submitWithName(call)
+	}
+	return c.submit(call, now)
 }
 
-// infoQuestion asks a server about itself, either with commands or with a script. Only the first command must succeed.
-type infoQuestion struct {
-	commands [][]any
-	script   string
+// submit is Submit for a call whose key has a known name.
+func (c *Cluster) submit(call *node.Call, now clock.Instant) error {
+	m, err := c.route(call)
+	if m == nil {
+		return err
+	}
+	return m.submit(call, now)
 }
 
-var (
-	// runAndRole asks for a fifth of the default sections' bytes.
-	runAndRole = infoQuestion{
-		[][]any{{"info", "server", "replication"}},
-		`return redis.call('INFO', 'replication') .. redis.call('INFO', 'server')`,
+// Carry is Submit for a small call of a caller that then waits.
+func (c *Cluster) Carry(ctx context.Context, call *node.Call, now clock.Instant) error {
+	if c.needsName(call) {
+		return c.submitWithName(call)
 	}
-
-	// runAndRoleApart asks for each section separately. Only the first command must succeed, so the role comes first. Otherwise a
-	// replica could report its run without its role, and pass for a primary.
-	runAndRoleApart = infoQuestion{[][]any{wire.InfoReplication, wire.InfoServer}, runAndRole.script}
-
-	// withMemory asks for the default sections, from which package eviction learns how full the server is.
-	withMemory = infoQuestion{[][]any{wire.InfoPlain}, `return redis.call('INFO')`}
-
-	// withCounts asks for the default sections, and for commandstats, from which package slotdate learns that keys have moved.
-	withCounts = infoQuestion{
-		[][]any{wire.InfoPlain, {"info", "commandstats"}},
-		`local info, counts = redis.call('INFO'), redis.pcall('INFO', 'commandstats')
-return info .. (type(counts) == 'string' and counts or '')`,
+	m, err := c.route(call)
+	switch {
+	case m == nil:
+		return err
+	case !m.Admits():
+		return m.submit(call, now)
 	}
-)
+	defer m.checkAdmitted()
+	return m.node.Carry(ctx, call, now)
+}
 
-// runAndRoleOf asks the primary of a key, with one command if it can, because some services bill by the request.
-func (c *Cluster) runAndRoleOf(ctx context.Context, key string) (wire.Value, error) {
-	if c.showsPrimaries() && !c.takesOneSection.Load() {
-		info, err := c.infoOf(ctx, key, runAndRole)
-		isRefused := info.Kind == wire.Failure && !wire.IsPassing(info.Err())
-		isPartial := err == nil && wire.RoleOf(info.Text) == wire.Untold
-		if !isRefused && !isPartial {
-			return info, err
+// route returns the member for a call. If it returns none and no error, the call waits for a discovery.
+func (c *Cluster) route(call *node.Call) (*member, error) {
+	for !c.Stopping() {
+		t := c.routes.Load()
+		if t != nil {
+			key := call.FirstKey()
+			if m := c.ownerOf(t, key); !c.Client.hasLeft(t, m, key) {
+				return m, nil
+			}
 		}
-		c.takesOneSection.Store(true)
-	}
-	return c.infoOf(ctx, key, runAndRoleApart)
-}
-
-func (c *Cluster) infoOf(ctx context.Context, key string, q infoQuestion) (wire.Value, error) {
-	script := []any{"eval", q.script, 1, key}
-	if !c.showsPrimaries() {
-		reply, err := c.sender.Ask(ctx, c.sender.Client, script)
-		return reply, refusalOf(err, "INFO in scripts, which a wrapped ClusterClient needs (give the client itself to New)")
-	}
-	client, err := c.primaryOf(ctx, key)
-	if err != nil {
-		return wire.Value{}, err
-	}
-	reply, err := c.infoFrom(ctx, client, q)
-	if err != nil {
-		return reply, refusalOf(err, "INFO")
-	}
-	c.witnesses.add(wire.RunOf(reply.Text), client)
-	if successor := c.successorOf(reply.Text, key); successor != nil {
-		c.reload()
-		if later, err := c.infoFrom(ctx, successor, q); err == nil {
-			reply = later
+		if f := c.failure.Load(); f != nil && c.topology.Load() == nil && c.Clock().Since(f.at) < staleFailure {
+			return nil, f.err
+		}
+		if c.await(call, t) {
+			return nil, nil
 		}
 	}
-	// The client's outdated map of slots has led to a replica. Unlike INFO, a script with a key is redirected to the primary.
-	if wire.RoleOf(reply.Text) == wire.Replica {
-		c.reload()
-		if redirected, err := c.sender.Ask(ctx, c.sender.Client, script); err == nil {
-			return redirected, nil
+	return nil, c.Closed
+}
+
+// await makes a call wait for a discovery, unless the routes are no longer t, or the Cluster is stopping.
+func (c *Cluster) await(call *node.Call, t *topology) (waits bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.routes.Load() != t || c.Stopping() {
+		return false
+	}
+	c.waiting = append(c.waiting, call)
+	c.rouse()
+	return true
+}
+
+// ownerOf returns the member that owns a key's slot. For the key "", it returns any that works.
+func (c *Cluster) ownerOf(t *topology, key string) *member {
+	if key == "" {
+		return t.working(0)
+	}
+	return t.memberOf(wire.Slot(c.naming().Name(key)))
+}
+
+func (m *member) submit(call *node.Call, now clock.Instant) error {
+	if why := m.whyUnfit(); why != nil && !call.Asks {
+		return why
+	}
+	defer m.checkAdmitted()
+	return m.node.Submit(call, now)
+}
+
+// checkAdmitted follows a call or a debt for m. If m has lost its slots meanwhile, Run must pass that on.
+func (m *member) checkAdmitted() {
+	if !m.Admits() {
+		m.cluster.rouse()
+	}
+}
+
+// dispatch sends a call that was accepted earlier to the owner of its slot, or rejects it.
+func (c *Cluster) dispatch(t *topology, call *node.Call) {
+	if call.IsDropped() {
+		return
+	}
+	if err := c.ownerOf(t, call.FirstKey()).submit(call, c.Clock()); err != nil {
+		call.Reject(err)
+	}
+}
+
+// resume lets calls go on after a discovery, first those that have waited. The first covered of these have waited since before
+// it began. t is nil if no primary was ever found, and err then says why.
+func (c *Cluster) resume(t *topology, covered int, err error) {
+	var left []*node.Call
+	for i := 0; ; i++ {
+		c.mu.Lock()
+		if i == len(c.waiting) {
+			c.waiting = left
+			c.routes.Store(t)
+			c.mu.Unlock()
+			return
 		}
-	}
-	return reply, nil
-}
-
-// identify returns the reply of p to INFO, with its statistics. If p has failed, the client's map may lack p's slots, and the
-// client then picks any server. So if the reply comes from another address than p's, identify sends that server EXISTS for one
-// of p's keys, and returns errStaleSlots if the server says that it does not serve the slot.
-func (c *Cluster) identify(ctx context.Context, p primary) (wire.Value, error) {
-	info, err := c.infoOf(ctx, p.route, withCounts)
-	server := c.otherServerFor(p, info.Text)
-	if err != nil || server == nil {
-		return info, err
-	}
-	reply, _ := c.sender.Ask(ctx, server, []any{"exists", p.route}) // only the two errors below show a wrong server
-	if strings.HasPrefix(reply.Text, "MOVED ") || isFromRemovedServer(reply) {
-		return info, errStaleSlots
-	}
-	return info, nil
-}
-
-// infoFrom asks one server directly, and joins its replies. It returns an error reply as an error, which is not redacted.
-func (c *Cluster) infoFrom(ctx context.Context, server pipeline.Client, q infoQuestion) (wire.Value, error) {
-	replies, err := c.sender.SendBy(ctx, server, q.commands...)
-	if err != nil {
-		return wire.Value{}, err
-	}
-	info := replies[0]
-	for _, more := range replies[1:] {
-		if info.Kind == wire.Text && more.Kind == wire.Text {
-			info.Text += "\r\n" + more.Text
-		}
-	}
-	return info, info.Err()
-}
-
-func (c *Cluster) showsPrimaries() bool {
-	_, shows := c.sender.Client.(clusterClient)
-	return shows
-}
-
-// primaryOf returns the client for the primary of a key, by the client's own map of slots. The caller has
-// checked [Cluster.showsPrimaries].
-func (c *Cluster) primaryOf(ctx context.Context, key string) (client *redis.Client, err error) {
-	defer pipeline.Rescue("the client", &err)
-	client, err = c.sender.Client.(clusterClient).MasterForKey(ctx, key)
-	if err != nil {
-		return nil, &wire.Unreached{Err: wire.Redact(err)}
-	}
-	return client, nil
-}
-
-// route gives each primary of t a key in one of its slots, by which commands reach it. Each discovery uses new keys, so that it
-// does not keep hitting a slot that is moving, whose keys may lead to either of two primaries.
-func (c *Cluster) route(t *topology) {
-	stem := c.cfg.Prefix + wire.GreetingKey
-	if allowed := c.allowedKey.Load(); allowed != nil {
-		stem = *allowed
-	}
-	stem += "-" + strconv.FormatUint(uint64(c.discoveries.Add(1)), 10) + "-"
-	for i := range t.primaries {
-		t.primaries[i].route = keyOn(&t.primaries[i], stem)
-	}
-}
-
-// keyOn returns a key in one of p's slots. The key begins with as much of stem as possible.
-func keyOn(p *primary, stem string) string {
-	if p.serves(wire.Slot(stem)) {
-		return stem
-	}
-	stem, _, _ = strings.Cut(stem, "}") // with a complete {tag}, the suffix below could not change the slot
-	for n := 0; ; n++ {
-		key := stem + strconv.Itoa(n)
-		if p.serves(wire.Slot(key)) {
-			return key
+		call := c.waiting[i]
+		c.mu.Unlock()
+		switch d, _ := call.Owner.(*detour); {
+		case t == nil:
+			if !call.IsDropped() {
+				call.Reject(err)
+			}
+		case d != nil && d.from != nil:
+			if !c.follow(t, d, i < covered) {
+				left = append(left, call)
+			}
+		case i >= covered && c.Client.hasLeft(t, c.ownerOf(t, call.FirstKey()), call.FirstKey()):
+			left = append(left, call)
+		default:
+			c.dispatch(t, call)
 		}
 	}
 }
 
-// maxStem is how many bytes of a key noteAllowed keeps at most, which is enough to match the key pattern of an ACL.
-const maxStem = 256
+// evict passes on the calls and debts of each member that is no primary, and rejects the calls for a primary that is unfit.
+func (c *Cluster) evict() {
+	t := c.topology.Load()
+	if t == nil {
+		return
+	}
+	var debts []node.Debt
+	if c.names.affixes.Load() != nil {
+		debts = c.limbo.TakeDebts()
+	}
+	for _, m := range c.members {
+		if !m.isOwner.Load() {
+			debts = append(debts, m.node.TakeDebts()...)
+		}
+		if !m.isOwner.Load() || m.whyUnfit() != nil {
+			for _, call := range m.node.Evict() {
+				c.dispatch(t, call)
+			}
+		}
+	}
+	for _, d := range debts {
+		c.Owe(d)
+	}
+}
 
-// noteAllowed records a key that the ACL allows the Redis user to access. Later discoveries reach each primary with a key
-// that begins the same way (see [Cluster.route]), and so probably matches the same ACL pattern.
-func (c *Cluster) noteAllowed(key string) {
-	c.allowedKey.Store(new(key[:min(len(key), maxStem)]))
+// Owe resends a release or a hold to the primary of its key, until that confirms it or the key has expired.
+func (c *Cluster) Owe(d node.Debt) { c.owe(d, (*node.Node).Owe) }
+
+// OweAgain is Owe after a delay.
+func (c *Cluster) OweAgain(d node.Debt) { c.owe(d, (*node.Node).OweAgain) }
+
+func (c *Cluster) owe(d node.Debt, enter func(*node.Node, node.Debt)) {
+	t := c.topology.Load()
+	if t == nil || c.names.affixes.Load() == nil {
+		enter(c.limbo, d)
+		c.rouse()
+		return
+	}
+	m := c.ownerOf(t, d.FirstKey())
+	enter(m.node, d)
+	m.checkAdmitted()
+}
+
+// Ask queues a command outside any lock. One without a key goes to any primary that works.
+func (c *Cluster) Ask(args []any, now clock.Instant, heed func(reply wire.Value, err error)) error {
+	return c.Submit(node.NewQuestion(c.Release, args, func(reply wire.Value, err error) {
+		heed(reply, c.Blame(wire.FirstKey(args), err))
+	}), now)
+}
+
+// AskFirst is Ask for Hooks.Met. If the run has changed, no other call goes on before the answer.
+func (c *Cluster) AskFirst(args []any, heed func(reply wire.Value)) error {
+	answered := make(chan struct{})
+	c.mu.Lock()
+	c.readings = append(c.readings, answered)
+	c.mu.Unlock()
+	m := c.ownerOf(c.topology.Load(), wire.FirstKey(args))
+	m.node.AskAll([][]any{c.naming().Apply(args)}, func(replies []wire.Value, _ clock.Instant, err error) {
+		if err != nil {
+			replies = []wire.Value{{}}
+		}
+		heed(replies[0])
+		close(answered)
+	})
+	return nil
+}
+
+// Ping calls heed once, with nil if a primary has answered. Each try may ask another primary.
+func (c *Cluster) Ping(try int, heed func(err error)) {
+	args := node.KeyedPing(c.Prefix, try)
+	call := node.NewPing(args, func(_ wire.Value, err error) { heed(c.Blame(wire.FirstKey(args), err)) })
+	if err := c.submit(call, c.Clock()); err != nil {
+		call.Reject(err)
+	}
+}
+
+// Blame names the primary of a key in err, if that is a timeout, a broken connection or a server's reply.
+func (c *Cluster) Blame(key string, err error) error {
+	isOfServer := errors.Is(err, wire.ErrNoAnswer) || errors.Is(err, wire.ErrTimedOut) || errors.Is(err, node.ErrBroken) || wire.IsReply(err)
+	if t := c.topology.Load(); t != nil && isOfServer {
+		return c.ownerOf(t, key).blame(err)
+	}
+	return err
 }

@@ -5,239 +5,257 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redlock-go/redlock/internal/transport/eviction"
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/transport/slotdate"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
 var (
-	errClusterChanged = errors.New("the primaries of the cluster have changed")
-	errStaleSlots     = errors.New("the client's map of slots is out of date")
-	errStranger       = errors.New("its address leads to a server that does not belong to the cluster")
-	errNoSlots        = errors.New("the cluster serves no slots")
-	errLoading        = wire.Error("LOADING")
-	errNoRunID        = refusedTopology{errors.New(wire.ClusterRefuses + "to tell the run_id of its primaries")}
+	errReplica = errors.New("it has become a replica, and no server names its successor yet")
+	errTwin    = errors.New("its address leads to the same server as that of another primary")
+	errNoRunID = errors.New("its reply to INFO has no run_id, unlike those of the other primaries")
 )
 
-// primary is one server of a topology. It is up if it has said who it is, and otherwise down.
+// primary is one shard of a topology. It is up if it has answered the discovery as a primary, and otherwise down.
 type primary struct {
-	name  string              // unique within the topology
-	slots []redis.ClusterSlot // never empty
-	route string              // a key in one of the primary's slots, with which a command is routed to this primary
-	run   string              // name and run_id; while the primary is down, the value from the previous topology
-	info  string              // the primary's reply to INFO, if the primary is up
-	id    wire.Identity       // what that reply says
-	err   error               // why the primary is down; nil if it is up
+	shard
+	member *member
+	key    string  // one in its slots, which no lock uses
+	report *report // nil if it is down
+	err    error   // why it is down
 
-	loading sighting // when the server was last seen loading its data; later topologies inherit this
+	// While it is down, these are those of the former topology. So a failover changes the Cluster's run only once the successor
+	// answers, and holders can restore their keys on it.
+	run    string  // see wire.PrimaryRun
+	runID  string  // "" if it has never told one
+	teller *member // has told that run; nil if none has
 }
 
-func (p *primary) serves(slot int) bool {
-	return slices.ContainsFunc(p.slots, func(s redis.ClusterSlot) bool { return s.Start <= slot && slot <= s.End })
+// mayBeBack reports whether a primary is down although its member has a connection, so that only a discovery can tell more.
+func (p *primary) mayBeBack() bool { return p.err != nil && p.member.node.Fault() == nil }
+
+// mayBeReplaced reports whether a primary is in trouble. Then nothing redirects to its successor.
+func (p *primary) mayBeReplaced() bool {
+	return p.member.isSuspect.Load() || p.member.node.Fault() != nil
 }
 
-func (p *primary) ranges() (ranges []slotdate.Range) {
-	for _, s := range p.slots {
-		ranges = append(ranges, slotdate.Range{First: s.Start, Last: s.End})
-	}
-	return ranges
+func (p *primary) uptime() int64 { return p.report.id.Uptime + wire.ExtraUptime(p.report.info) }
+
+// middle returns a slot by which the shard is recognized under another primary. A resharding usually moves the ends of a range.
+func (s *shard) middle() int {
+	widest := slices.MaxFunc(s.slots, func(a, b slotdate.Range) int { return (a.Last - a.First) - (b.Last - b.First) })
+	return (widest.First + widest.Last) / 2
 }
 
-// describe stores a reply to INFO in p, along with the run that the reply names. It returns an error instead if the
-// reply does not come from a working primary.
-func (p *primary) describe(info string) error {
-	id := wire.ReadInfo(info)
-	switch {
-	case id.Loading:
-		return errLoading
-	case id.Role == wire.Replica:
-		return errStaleSlots
-	case id.RunID == "":
-		return errNoRunID
-	}
-	p.info, p.id = info, id
-	p.run = wire.PrimaryRun(p.name, id.RunID)
-	return nil
+// topology is the result of one discovery. At least one of its primaries is up. Once it is published, it never changes, so
+// goroutines share it without a lock.
+type topology struct {
+	primaries []*primary
+	owners    [wire.Slots]uint16 // indexes of primaries; a slot without an owner has the first, which refuses its keys
+	ids       map[string]bool    // of all servers, with the replicas
+
+	run           string // of the server that the Cluster poses as
+	isClusterMode bool   // false if the application's client spreads keys over plain servers
+	service       wire.Service
+	change        wire.Change
+	load          *slotdate.Load
 }
 
-// isUnmet reports whether p has never reported its run_id.
-func (p primary) isUnmet() bool { return p.run == wire.PrimaryRun(p.name, "") }
-
-// isUnreachedSuccessor reports whether p has replaced another primary but has not answered yet, so p.run is its predecessor's.
-func (p primary) isUnreachedSuccessor() bool {
-	return !strings.HasPrefix(p.run, wire.PrimaryRun(p.name, ""))
-}
-
-// addr returns the address that the cluster has announced for p.
-func (p primary) addr() string { return p.slots[0].Nodes[0].Addr }
-
-// isStill reports whether a reply to INFO comes from a working primary whose run is still p.run.
-func (p primary) isStill(info string) bool {
-	run := p.run
-	return p.describe(info) == nil && p.run == run
-}
-
-func (p primary) uptime() int64 { return p.id.Uptime + wire.ExtraUptime(p.info) }
-
-// topology holds the primaries that one discovery has found behind a client that spreads keys over several servers.
-//
-// Only [Cluster.discoverTopology] writes to a topology. Once returned, a topology has at least one primary that is
-// up and never changes again, so goroutines share it without a lock.
-type topology struct{ primaries []primary }
-
-// newTopology returns a topology with the slots grouped by primary. Until a primary answers, it keeps the run that it
-// had in former, which may be nil; a new primary takes the run of its predecessor there. So a failover changes the
-// cluster's run only once the successor answers and holders can restore their keys on it.
-func newTopology(slots []redis.ClusterSlot, former *topology) *topology {
-	t := new(topology)
-	for _, s := range slots {
-		if len(s.Nodes) == 0 || !isSlotRange(int64(s.Start), int64(s.End)) {
-			continue
-		}
-		name := cmp.Or(s.Nodes[0].ID, s.Nodes[0].Addr) // prefer the ID, because a server may not know its own address
-		if t.find(name) == nil {
-			t.primaries = append(t.primaries, primary{name: name, run: wire.PrimaryRun(name, "")})
-		}
-		p := t.find(name)
-		p.slots = append(p.slots, s)
-	}
-	if former == nil {
-		return t
-	}
-	for i := range t.primaries {
-		p := &t.primaries[i]
-		widest := slices.MaxFunc(p.slots, byWidth)
-		// The predecessor is the former owner of a slot in the middle, as resharding usually moves the ends of a range.
-		middle := (widest.Start + widest.End) / 2
-		if was := cmp.Or(former.find(p.name), former.ownerOf(middle)); was != nil {
-			p.run, p.loading = was.run, was.loading
+// topology returns what the survey has found, or why no primary is up.
+func (s *survey) topology() (*topology, error) {
+	var former []shard
+	if s.former != nil && !s.isFromSeeds && s.given == nil {
+		for _, p := range s.former.primaries {
+			former = append(former, p.shard)
 		}
 	}
-	return t
-}
-
-func byWidth(a, b redis.ClusterSlot) int { return (a.End - a.Start) - (b.End - b.Start) }
-
-func isSlotRange(first, last int64) bool { return 0 <= first && first <= last && last < wire.Slots }
-
-func (t *topology) find(name string) *primary {
-	if i := slices.IndexFunc(t.primaries, func(p primary) bool { return p.name == name }); i >= 0 {
-		return &t.primaries[i]
+	views := s.views()
+	if len(views) == 0 {
+		return nil, s.whyNoMap()
 	}
-	return nil
-}
-
-func (t *topology) ownerOf(slot int) *primary {
-	if i := t.indexOfOwner(slot); i >= 0 {
-		return &t.primaries[i]
-	}
-	return nil
-}
-
-func (t *topology) indexOfOwner(slot int) int {
-	for i := range t.primaries { // slices.IndexFunc would copy each primary for every command
-		if t.primaries[i].serves(slot) {
-			return i
+	t := &topology{ids: s.ids}
+	for i, sh := range assignSlots(views, former) {
+		t.primaries = append(t.primaries, s.primaryOf(sh))
+		for _, r := range sh.slots {
+			for slot := r.First; slot <= r.Last; slot++ {
+				t.owners[slot] = uint16(i)
+			}
 		}
 	}
-	return -1
+	t.refuseUnidentified(s.cluster.Trusted)
+	t.nameRuns(s.former)
+	up := t.up()
+	if len(up) == 0 {
+		return nil, s.whyNoPrimary(t)
+	}
+	t.isClusterMode = up[0].report.id.Mode == wire.ClusterMode || up[0].report.id.RunID == "" && s.former != nil && s.former.isClusterMode
+	return t, nil
 }
 
-func (t *topology) indexOfRun(runID string) int {
-	return slices.IndexFunc(t.primaries, func(p primary) bool { return p.err == nil && p.id.RunID == runID })
+func (s *survey) views() (views []view) {
+	succeeded := map[string]bool{} // by master_replid
+	for _, r := range s.reports {
+		if r.isPrimary() {
+			succeeded[wire.InfoField(r.info, "master_replid2")] = true
+		}
+	}
+	for _, addr := range slices.Sorted(maps.Keys(s.reports)) {
+		if r := s.reports[addr]; r.err == nil {
+			hasSuccessor := r.id.History != "" && succeeded[r.id.History]
+			views = append(views, view{addr: addr, slots: r.slots, mayClaim: r.isPrimary() && !hasSuccessor})
+		}
+	}
+	return views
 }
 
-func (t *topology) up() []primary {
-	return slices.DeleteFunc(slices.Clone(t.primaries), func(p primary) bool { return p.err != nil })
+func (s *survey) primaryOf(sh shard) *primary {
+	c := s.cluster
+	p := &primary{shard: sh, member: c.memberAt(sh.addr), key: keyIn(sh.slots, c.Prefix+wire.GreetingKey)}
+	p.member.key.Store(&p.key)
+	switch r := s.reports[sh.addr]; {
+	case r.err != nil:
+		p.err = r.err
+	case r.id.Role == wire.Replica:
+		p.err = errReplica
+	default:
+		p.report = r
+	}
+	return p
 }
 
-func (t *topology) servers() (servers []eviction.Server) {
+// refuseUnidentified counts a primary without a run_id as down, unless none has one. Then the Cluster poses as a server without.
+func (t *topology) refuseUnidentified(isTrusted bool) {
+	if isTrusted || !t.has(func(p *primary) bool { return p.err != nil || p.report.id.RunID != "" }) {
+		return
+	}
 	for _, p := range t.up() {
-		servers = append(servers, eviction.Server{Info: p.info, Addr: p.addr(), Slots: p.ranges()})
-	}
-	return servers
-}
-
-func (t *topology) isDegraded() bool {
-	return slices.ContainsFunc(t.primaries, func(p primary) bool { return p.err != nil })
-}
-
-// check returns an error if the topology is unusable, because no primary is up or one server has answered for two primaries.
-func (t *topology) check() error {
-	var failures []error
-	reached := make(map[string]bool)
-	for _, p := range t.primaries {
-		switch runID := p.id.RunID; {
-		case p.err != nil:
-			failures = append(failures, p.err)
-		case reached[runID]:
-			return errStaleSlots
-		default:
-			reached[runID] = true
+		if p.report.id.RunID == "" {
+			p.report, p.err = nil, cmp.Or(wire.Explain(p.report.id.Err), errNoRunID)
 		}
 	}
-	if len(reached) == 0 {
-		return worstOf(failures)
-	}
-	return nil
 }
 
-// runOf returns the run of the single server that these primaries pose as.
-func runOf(primaries []primary) string {
-	runs := make([]string, len(primaries))
-	for i, p := range primaries {
+// nameRuns sets the run of each primary, and that of the Cluster. former may be nil.
+func (t *topology) nameRuns(former *topology) {
+	runs := make([]string, len(t.primaries))
+	for _, p := range t.primaries {
+		p.run = wire.PrimaryRun(p.name, "")
+		if former != nil {
+			was := cmp.Or(former.named(p.name), former.primaries[former.owners[p.middle()]])
+			p.run, p.runID, p.teller = was.run, was.runID, was.teller
+		}
+	}
+	for i, p := range t.primaries {
+		if p.err == nil && p.report.id.RunID != "" {
+			t.nameRun(p)
+		}
 		runs[i] = p.run
 	}
-	return wire.ClusterRun(runs)
+	t.run = wire.ClusterRun(runs)
 }
 
-// isLike reports whether two topologies have the same primaries with the same run_ids, and agree on which are up.
-func (t *topology) isLike(other *topology) bool {
-	return runOf(t.up()) == runOf(other.up()) && t.hasRunsOf(other)
-}
-
-func (t *topology) hasRunsOf(other *topology) bool {
-	return runOf(t.primaries) == runOf(other.primaries)
-}
-
-// hasJustMissed reports whether the question for a shard that was up in former has reached a replica or another wrong server.
-func (t *topology) hasJustMissed(former *topology) bool {
-	return slices.ContainsFunc(t.primaries, func(p primary) bool {
-		was := former.ownerOf(wire.Slot(p.route))
-		return p.err == errStaleSlots && was != nil && was.err == nil
+// nameRun gives a primary the run that it has told. If that is another primary's, the newcomer is down.
+func (t *topology) nameRun(p *primary) {
+	runID := p.report.id.RunID
+	isTaken := t.has(func(other *primary) bool {
+		return other != p && other.err == nil && other.report.id.RunID == runID && other.runID == runID && other.teller == other.member
 	})
+	switch {
+	case isTaken:
+		p.report, p.err = nil, errTwin
+		return
+	case p.runID != runID: // otherwise it keeps its name, which changes with its address if it has no ID
+		p.run, p.runID = wire.PrimaryRun(p.name, runID), runID
+	}
+	p.teller = p.member
 }
 
-func (t *topology) youngest() primary {
-	return slices.MinFunc(t.up(), func(a, b primary) int { return cmp.Compare(a.uptime(), b.uptime()) })
+func (t *topology) named(name string) *primary {
+	if i := slices.IndexFunc(t.primaries, func(p *primary) bool { return p.name == name }); i >= 0 {
+		return t.primaries[i]
+	}
+	return nil
 }
 
-// identity returns the identity of the single server that the cluster poses as. Its run_id lists the primaries' runs, and its
-// uptime is that of the youngest primary. So a restart or a failover of any primary looks like a restart of that server, but a
-// slot that moves with its keys changes nothing. refusal is the youngest primary's error for a command with a key, or nil.
-func (t *topology) identity(refusal error) wire.Identity {
+func (t *topology) has(fits func(*primary) bool) bool { return slices.ContainsFunc(t.primaries, fits) }
+
+func (t *topology) up() []*primary {
+	return slices.DeleteFunc(slices.Clone(t.primaries), func(p *primary) bool { return p.err != nil })
+}
+
+func (t *topology) isDegraded() bool { return t.has(func(p *primary) bool { return p.err != nil }) }
+
+func (t *topology) memberOf(slot int) *member { return t.primaries[t.owners[slot]].member }
+
+// working returns the owner of a slot if it takes calls, or else another primary that does, if there is one.
+func (t *topology) working(slot int) *member {
+	for i := range t.primaries {
+		if m := t.primaries[(int(t.owners[slot])+i)%len(t.primaries)].member; m.Admits() && m.node.Fault() == nil {
+			return m
+		}
+	}
+	return t.memberOf(slot)
+}
+
+// agreesWith reports whether a map names the same owners. It need not have all slots, but some.
+func (t *topology) agreesWith(slots []redis.ClusterSlot) bool {
+	for _, s := range slots {
+		for slot := s.Start; slot <= s.End; slot++ {
+			if t.memberOf(slot).addr != s.Nodes[0].Addr {
+				return false
+			}
+		}
+	}
+	return len(slots) > 0
+}
+
+// vouch notes that no primary had been replaced when a map was asked for, even if it was silent.
+func (t *topology) vouch(asked clock.Instant) {
+	for _, p := range t.primaries {
+		p.member.namedAt = asked
+	}
+}
+
+// youngest returns the primary that has started last, of those that are up.
+func (t *topology) youngest() *primary {
+	return slices.MaxFunc(t.up(), func(a, b *primary) int { return cmp.Compare(a.report.started().Ago(b.report.started()), 0) })
+}
+
+// started returns when the server has started, at the latest.
+func (r *report) started() clock.Instant { return r.heard.Add(-r.id.AtLeast) }
+
+// identity returns who the single server that the Cluster poses as would say that it is, if it were asked now. Its run_id lists the
+// primaries' runs, and its uptime is that of the youngest primary. So a restart or a failover of any primary looks like a restart of
+// that server, but a slot that moves with its keys changes nothing.
+func (t *topology) identity(now clock.Instant) wire.Identity {
 	youngest := t.youngest()
-	id := youngest.id
-	id.RunID, id.History = runOf(t.primaries), t.history()
+	r := youngest.report
+	if r.id.RunID == "" {
+		return wire.Identity{Err: cmp.Or(r.id.Err, youngest.member.refusalOfGreeting())}
+	}
+	id := r.id
+	id.RunID, id.History, id.Service, id.Change = t.run, t.history(), t.service, t.change
 	id.WasReplica, id.HasReplica = false, false // promotions.go dates the promotion of each primary
-	if id.Mode == wire.ClusterMode {
-		id.Service = youngest.service(refusal)
+	id.AtLeast, id.AtMost = now.Ago(r.started()), id.AtMost+now.Since(r.sent)
+	if t.change.Text != "" { // an older primary may have restarted unseen too
+		id.AtMost = max(id.AtMost, now.Since(t.change.After))
 	}
 	return id
 }
 
-// history returns that of the server which the cluster poses as. It changes with each start or promotion of a primary, and is ""
+// history returns that of the server which the Cluster poses as. It changes with each start or promotion of a primary, and is ""
 // while a primary is down.
 func (t *topology) history() string {
 	var ids []string
 	for _, p := range t.up() {
-		if code := p.id.Code(); code != "" {
-			ids = append(ids, p.id.RunID+code)
+		if code := p.report.id.Code(); code != "" {
+			ids = append(ids, p.runID+code)
 		}
 	}
 	if len(ids) < len(t.primaries) {
@@ -247,18 +265,43 @@ func (t *topology) history() string {
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(ids, ","))))
 }
 
-func (t *topology) has(info string) bool {
-	return wire.RoleOf(info) != wire.Replica && t.indexOfRun(wire.RunOf(info)) >= 0
-}
-
-// outageOf returns the error for a command about a key whose primary is down, and otherwise nil.
-func (t *topology) outageOf(key string) error {
-	if !t.isDegraded() {
-		return nil
+// changeSince describes how the runs differ from those of former. The discovery of t began then.
+//
+// Holders must restore their keys within 2 s of the loss. A primary that has restarted is dated by its uptime, because the others
+// have gone on answering while we were cut off from it. A failover came after the last map that named the former primary.
+func (t *topology) changeSince(former *topology, began clock.Instant) wire.Change {
+	change, successors := wire.Change{After: began}, make(map[*primary]bool)
+	var texts []string
+	for _, was := range former.primaries {
+		if t.has(func(p *primary) bool { return p.run == was.run }) {
+			continue
+		}
+		p := cmp.Or(t.named(was.name), t.primaries[t.owners[was.middle()]])
+		isNew := p.err == nil && !former.has(func(other *primary) bool { return other.run == p.run })
+		if successors[p] = true; was.teller == nil {
+			change.IsReplaced = change.IsReplaced || p.name != was.name
+			texts = append(texts, p.addr+" has answered for the first time")
+			continue
+		}
+		_, confirmed := was.teller.known()
+		after, text := clock.Later(confirmed, was.teller.namedAt), " has left"
+		switch {
+		case isNew && strings.HasPrefix(was.run, wire.PrimaryRun(p.name, "")) && confirmed.Over(p.report.started()):
+			after, text = clock.Later(confirmed, p.report.sent.Add(-p.report.id.AtMost)), " has restarted"
+		case isNew:
+			change.IsReplaced, text = true, " has failed over to "+p.addr
+		default:
+			change.IsReplaced = true
+		}
+		change.After = clock.Earlier(change.After, after)
+		texts = append(texts, was.teller.addr+text)
 	}
-	slot := wire.Slot(key)
-	if p := t.ownerOf(slot); p != nil && p.err != nil {
-		return fmt.Errorf("%s %d: %w", wire.PrimaryDown, slot, wire.Explain(p.err))
+	for _, p := range t.primaries {
+		if !successors[p] && !former.has(func(was *primary) bool { return was.run == p.run }) {
+			change.IsReplaced = true
+			texts = append(texts, p.addr+" has joined")
+		}
 	}
-	return nil
+	change.Text = wire.Printable(strings.Join(slices.Compact(texts), ", "))
+	return change
 }

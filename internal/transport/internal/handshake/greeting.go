@@ -23,6 +23,8 @@ type Greeter struct {
 	Scripts  []wire.Script // the scripts that the greeting loads into the server
 	Release  wire.Script   // the script that the greeting calls, to find out whether and how scripts work
 	Prefix   string        // the prefix of all keys, or ""; the call of Release uses it, as an ACL may forbid other keys
+	Key      string        // the key for the call of Release; "" for the prefix and wire.GreetingKey
+	OnlyAsks bool          // the greeting is only a PING, which a server answers even while it pauses its writes
 	Trusted  bool          // the restart guard is off, so a restart of the server does not matter
 
 	Promotions *Promotions  // must be set unless Trusted, or no server tells a history
@@ -48,6 +50,10 @@ type SendFunc func(commands ...[]any) ([]wire.Value, error)
 // present. It also fails if there is no way to call scripts, because a lock could then be neither renewed nor released.
 // If send has to log in first, it may reset result.Asked afterwards, so that the round trip excludes the login.
 func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
+	if g.OnlyAsks {
+		_, err := send([]any{"ping"})
+		return err
+	}
 	commands := [][]any{wire.InfoServer, wire.InfoPersistence, wire.InfoReplication}
 	isPlain := !g.Trusted && g.AsksPlain.Load()
 	if isPlain {
@@ -63,7 +69,7 @@ func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 	for _, s := range g.Scripts {
 		commands = append(commands, s.Load())
 	}
-	trial := g.Release.Trial(g.Prefix + wire.GreetingKey)
+	trial := g.Release.Trial(cmp.Or(g.Key, g.Prefix+wire.GreetingKey))
 	result.Asked = g.Pulse.Moment()
 	replies, err := send(append(commands, trial)...)
 	if err != nil {

@@ -29,13 +29,22 @@ type Subscriber interface {
 	Subscribe(ctx context.Context, channels ...string) *redis.PubSub
 }
 
+// Node is all a Listener needs of a server or a Cluster.
+type Node interface {
+	Ask(args []any, now clock.Instant, heed func(reply wire.Value, err error)) error
+	Answers(now clock.Instant) bool
+	IsCluster() bool
+	LatestRunID() string
+}
+
 // Listener hears wake-ups: messages on a channel of one node. It connects for the first waiter
 // there, and disconnects when there has been none for a while. Nothing depends on it: without a
 // wake-up, a waiter tries again at its next poll.
 type Listener struct {
-	Node    *node.Node
-	Client  Subscriber
-	Ctx     context.Context // ends the listening
+	Node    Node
+	Options node.Options
+	Client  func(channel string) (Subscriber, error) // returns the client for a new subscription
+	Ctx     context.Context                          // ends the listening
 	Channel string
 	Wake    func(message string)
 	Missed  func()            // wake-ups may have been lost
@@ -73,7 +82,7 @@ func (s *Listener) Join(key string, spawn func(func() error) bool) {
 
 // Quit removes a waiter.
 func (s *Listener) Quit() {
-	now := s.Node.Clock()
+	now := s.Options.Clock()
 	answers := s.Node.Answers(now)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,14 +123,14 @@ func (s *Listener) run(exited chan struct{}) {
 		switch {
 		case heard:
 			failures, inVain = 0, 0
-		case s.Ctx.Err() != nil || !s.Node.Answers(s.Node.Clock()):
+		case s.Ctx.Err() != nil || !s.Node.Answers(s.Options.Clock()):
 			inVain = 0
 		default:
 			if inVain++; inVain >= maxInVain || wire.Barred(err) {
 				s.note(&s.deaf, fmt.Errorf("cannot subscribe to the channels redlock/*: %w", err))
 			}
 		}
-		clock.Sleep(s.Ctx, s.Node.RetryDelay(failures+1))
+		clock.Sleep(s.Ctx, s.Options.RetryDelay(failures+1))
 	}
 }
 
@@ -141,9 +150,9 @@ func (s *Listener) subscribe(
 	ctx context.Context, channel string, receive func(*redis.PubSub) (bool, error),
 ) (heard bool, err error) {
 	defer pipeline.Rescue("the client", &err)
-	client := s.Client
-	if tracked := s.Node.TrackedClient(); tracked != nil && s.Node.Opaque() {
-		client = tracked
+	client, err := s.Client(channel)
+	if err != nil {
+		return false, err
 	}
 	sub := client.Subscribe(ctx, channel)
 	end := func() { _ = pipeline.Safely("the client", sub.Close) }
@@ -204,7 +213,7 @@ func (s *Listener) probe() {
 		return
 	}
 	// Without a clear answer, the next subscription asks again.
-	_ = s.Node.Ask(wire.WakingProbeArgs(key), s.Node.Clock(), func(reply wire.Value, err error) {
+	_ = s.Node.Ask(wire.WakingProbeArgs(key), s.Options.Clock(), func(reply wire.Value, err error) {
 		if err != nil || reply.Kind != wire.Text {
 			return
 		}
@@ -237,7 +246,7 @@ func (s *Listener) Polling() error {
 func (s *Listener) isIdle() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.waiters == 0 && s.keptUntil.Over(s.Node.Clock())
+	return s.waiters == 0 && s.keptUntil.Over(s.Options.Clock())
 }
 
 // hearing notes whether the subscription stands, and returns whether it stood before.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
+	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -15,23 +16,24 @@ const sampleTimeouts = 3
 
 // Sample finds out which servers new connections reach. It opens n connections and one subscription, and returns the
 // run_ids of their servers, the reason if all connections have failed, and otherwise the error of the
-// subscription. It leaves out results that have not arrived within three node timeouts or before ctx ends. If the node's
-// client hides its connections, Sample only subscribes.
+// subscription. It leaves out results that have not arrived within three node timeouts or before ctx ends. If the node is
+// a Cluster, or its client hides its connections, Sample only subscribes.
 //
 // The connections are closed in the background, because a dialer may ignore its ctx.
 func (s *Listener) Sample(ctx context.Context, n int) (runIDs []string, connect, subscribe error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if s.Node.Opaque() {
+	server, isOne := s.Node.(*node.Node)
+	if !isOne || server.Opaque() {
 		n = 0
 	}
 	told, failed := make(chan string, n), make(chan error, n)
 	subscribed := make(chan error, 1) // the loop sets this variable to nil once it has received the result
 	for range n {
-		go s.visit(ctx, told, failed)
+		go visit(ctx, server, told, failed)
 	}
 	go func() { subscribed <- s.trySubscription(ctx) }()
-	limit := s.Node.Pulse.Timer(sampleTimeouts * s.Node.Timeout)
+	limit := s.Options.Pulse.Timer(sampleTimeouts * s.Options.Timeout)
 	defer limit.Stop()
 	var failures []error
 	for ctx.Err() == nil {
@@ -64,8 +66,8 @@ func (s *Listener) Sample(ctx context.Context, n int) (runIDs []string, connect,
 // visit opens a new connection, and sends the server's run_id on the channel told, or the error on the
 // channel failed. The connection stays open until ctx ends, so that a load balancer that counts connections chooses another
 // server for the next connection.
-func (s *Listener) visit(ctx context.Context, told chan<- string, failed chan<- error) {
-	c, err := s.Node.Dial(ctx, address.ConnectLimit)
+func visit(ctx context.Context, server *node.Node, told chan<- string, failed chan<- error) {
+	c, err := server.Dial(ctx, address.ConnectLimit)
 	if err != nil {
 		if ctx.Err() == nil {
 			failed <- err

@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redlock-go/redlock/internal/transport/internal/cluster"
+	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -22,9 +23,10 @@ const FailoverAddr = "FailoverClient"
 
 // Config has the settings of a Client. Its functions must not wait for the Client.
 type Config struct {
-	cluster.Config
-	HasRoom func() // hints that Connect may be tried again: one of MaxStuck or more open pipelines has returned
-	Renames func() // is called when a hook is found to build key names from ctx values, before [Link.Send] returns
+	handshake.Greeter
+	Timeout time.Duration // the node timeout
+	HasRoom func()        // hints that Connect may be tried again: one of MaxStuck or more open pipelines has returned
+	Renames func()        // is called when a hook is found to build key names from ctx values, before [Link.Send] returns
 }
 
 // History is what the node that uses a Client has seen of the server so far.
@@ -38,11 +40,10 @@ type History interface {
 type Client struct {
 	cfg     Config
 	sender  *pipeline.Sender
-	cluster *cluster.Cluster // idle if the client leads to a single server
-	vetted  vetted           // caches the checks that the hooks do not build key names from ctx values
-	ended   atomic.Uint32    // how many connections had ended at the latest Connect; only Connect writes it
-	excuses atomic.Int64     // how many more greetings may meet a closed connection, and be tried again
-	refused atomic.Bool      // a hook, perhaps a rate limiter, failed the latest Link; Connect then begins without pings
+	vetted  vetted        // caches the checks that the hooks do not build key names from ctx values
+	ended   atomic.Uint32 // how many connections had ended at the latest Connect; only Connect writes it
+	excuses atomic.Int64  // how many more greetings may meet a closed connection, and be tried again
+	refused atomic.Bool   // a hook, perhaps a rate limiter, failed the latest Link; Connect then begins without pings
 }
 
 // New returns a Client that sends through client. It sends nothing yet.
@@ -53,7 +54,7 @@ func New(cfg Config, client pipeline.Client) *Client {
 			cfg.HasRoom()
 		}
 	}
-	return &Client{cfg: cfg, sender: sender, cluster: cluster.New(cfg.Config, sender), vetted: vetted{all: map[any]bool{}}}
+	return &Client{cfg: cfg, sender: sender, vetted: vetted{all: map[any]bool{}}}
 }
 
 // Busy returns how many pipelines have not come back.
@@ -62,14 +63,8 @@ func (c *Client) Busy() int { return c.sender.Busy() }
 // Go runs f, which uses the client, on a new goroutine.
 func (c *Client) Go(f func()) { c.sender.Go(f) }
 
-// Wait waits for the goroutines that [Client.Go] has started, and for the background work of the Links.
+// Wait waits for the goroutines that [Client.Go] has started.
 func (c *Client) Wait() { c.sender.Wait() }
-
-// IsCluster reports whether [Client.Connect] has ever tried to greet the client's servers as a cluster.
-func (c *Client) IsCluster() bool { return c.cluster.WasGreeted() }
-
-// Shards is [cluster.Cluster.Shards]. It returns nil for a single server.
-func (c *Client) Shards() (shardOf func(key string) string) { return c.cluster.Shards() }
 
 // NoteFailure records the error that has ended a Link. If a hook caused it, the next Connect begins without pings.
 func (c *Client) NoteFailure(err error) { c.refused.Store(pipeline.IsHookError(err)) }
@@ -86,14 +81,8 @@ func (c *Client) RunID(ctx context.Context, client *redis.Client) (string, error
 	return wire.RunOf(reply.Text), err
 }
 
-// Advise takes the error of a server that was never reached. It may add a hint for a ClusterClient or a failover client.
+// Advise takes the error of a server that was never reached. It may add a hint for a failover client.
 func (c *Client) Advise(err error) error {
-	if client, ok := c.sender.Client.(*redis.ClusterClient); ok && client.Options().ClusterSlots == nil {
-		if err = handshake.Late(err, c.sender.Timeout); handshake.IsTimeout(err) {
-			err = fmt.Errorf("%w; the addresses in CLUSTER SLOTS must be reachable too", err)
-		}
-		return handshake.AdviseOnTLS(err, client.Options().TLSConfig != nil, "+cluster")
-	}
 	if client, ok := c.sender.Client.(*redis.Client); ok && client.Options().Addr == FailoverAddr && handshake.IsTimeout(err) {
 		return fmt.Errorf("%w; the failover client has never answered, so try its Ping, "+
 			"and check MasterName and the Sentinels' addresses and login", handshake.Late(err, c.sender.Timeout))
@@ -117,7 +106,7 @@ func (c *Client) Connect(ctx context.Context, past History, isOverdue bool) (*Li
 	refused := c.refused.Swap(false)
 	pingsFirst := hasNewDoubt && !refused
 	for tries := 1; ; tries++ {
-		if pingsFirst && c.shouldUseUpIdle() {
+		if pingsFirst && c.Busy() < MaxStuck {
 			c.useUpIdle(ctx)
 		}
 		link, err := c.greet(ctx, past)
@@ -135,12 +124,6 @@ func (c *Client) Connect(ctx context.Context, past History, isOverdue bool) (*Li
 			return nil, err
 		}
 	}
-}
-
-// shouldUseUpIdle reports whether Connect should first send pings to use up dead idle connections, which would fail the
-// greeting. It sends none if too many pipelines are stuck, or to a known cluster, whose discovery tolerates some failures.
-func (c *Client) shouldUseUpIdle() bool {
-	return c.Busy() < MaxStuck && !c.cluster.IsDiscovered()
 }
 
 // useUpIdle rids the client of dead idle connections. It sends several pings at once, because otherwise the client would
@@ -161,52 +144,41 @@ func (c *Client) useUpIdle(ctx context.Context) {
 	}
 }
 
-// greet greets a cluster or a single server. A wrapped client does not show which of the two it leads to, so greet finds
-// out from the first server that answers.
+var errHiddenCluster = &wire.Unfit{Text: "this client hides a ClusterClient, so the restarts of its primaries would go unnoticed: " +
+	"give New the ClusterClient itself, or a type that embeds it"}
+
+// greet greets the server, and refuses a client that hides the primaries of a Cluster.
 func (c *Client) greet(ctx context.Context, past History) (*Link, error) {
-	isCluster, err := c.cluster.Detect(ctx, past.LatestRunID() == "")
-	if err != nil {
-		return nil, err
+	if past.LatestRunID() == "" && !address.IsRing(c.sender.Client) && c.spreadsKeys(ctx) { // a ClusterClient may refuse a whole greeting
+		replies, err := c.sender.Send(ctx, wire.InfoServer)
+		if err != nil {
+			return nil, err
+		}
+		if wire.ReadInfo(replies[0].Text).Mode == wire.ClusterMode {
+			return nil, errHiddenCluster
+		}
 	}
-	if isCluster {
-		return c.greetCluster(ctx)
-	}
-	single, err := c.greetServer(ctx)
-	if err != nil || single.Greeting.Identity.Mode != wire.ClusterMode {
-		return single, err
-	}
-	link, err := c.greetCluster(ctx)
-	_, isOneServer := c.sender.Client.(*redis.Client)
-	discoveryRefused := err == nil && link.Greeting.Identity.Err != nil
-	if isOneServer && discoveryRefused {
-		link.Close() // a *redis.Client talks to only one server, so it can do without the discovery
-		return single, nil
-	}
-	single.Close()
-	return link, err
-}
-
-func (c *Client) greetCluster(ctx context.Context) (*Link, error) {
-	life, end := context.WithCancel(context.Background())
-	link, err := c.cluster.Greet(ctx, life)
-	if err != nil {
-		end()
-		return nil, err
-	}
-	return &Link{Greeting: link.Greeting, client: c, cluster: link, pipeline: link.Send, life: life, end: end}, nil
-}
-
-func (c *Client) greetServer(ctx context.Context) (*Link, error) {
 	var greeting handshake.Greeting
 	if err := c.cfg.Greet(handshake.Through(ctx, c.sender), &greeting); err != nil { // the client logs in by itself
 		return nil, err
 	}
 	life, end := context.WithCancel(context.Background())
-	return &Link{Greeting: greeting, client: c, pipeline: c.pipelineToServer, life: life, end: end}, nil
+	return &Link{Greeting: greeting, client: c, life: life, end: end}, nil
 }
 
-// pipelineToServer sends the commands to a single server, followed by INFO for each section. It returns the INFO replies first.
-func (c *Client) pipelineToServer(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
+// spreadsKeys reports whether a wrapper hides a ClusterClient or a Ring. Only those clients refuse a Watch without keys,
+// and no client sends anything to a server for such a Watch.
+func (c *Client) spreadsKeys(ctx context.Context) (refuses bool) {
+	client, ok := c.sender.Client.(redis.UniversalClient)
+	_ = pipeline.Safely("the client", func() error {
+		refuses = ok && client.Watch(ctx, func(*redis.Tx) error { return nil }) != nil
+		return nil
+	})
+	return refuses
+}
+
+// send sends the commands as one pipeline, followed by INFO for each section. It returns the INFO replies first.
+func (c *Client) send(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
 	all := slices.Clip(commands)
 	for _, section := range sections {
 		all = append(all, []any{"info", section})

@@ -1,8 +1,7 @@
 // Package opaque makes a go-redis client that hides its connections look like one server. That may be a wrapper, a
-// Ring, a failover client or a ClusterClient. The package does not depend on package node.
+// Ring or a failover client. The package does not depend on package node.
 //
-// [Client.Connect] greets whatever is behind the client, and returns a [Link]. If that is a cluster, package cluster
-// does the work.
+// [Client.Connect] greets whatever is behind the client, and returns a [Link].
 //
 // # Promises
 //
@@ -12,7 +11,7 @@
 //   - A hook that names keys by a value in the ctx is reported before the replies count. docs/limits.md lists the hooks
 //     that cannot be noticed.
 //
-// A fault lingers in the client's pool. A hung server can fill it, and after connections die, calls can fail for about 6 s,
-// or in a Cluster until ReadTimeout has passed. After PoolSize refused dials, go-redis dials only once a second, so a server
+// A fault lingers in the client's pool. A hung server can fill it, and after connections die, calls can fail for about 6 s.
+// After PoolSize refused dials, go-redis dials only once a second, so a server
 // can stay down for 2 s after its return.
 package opaque

@@ -15,10 +15,7 @@ import (
 type Client interface{ Pipeline() redis.Pipeliner }
 
 // Command is a command that the client library sends only once.
-type Command struct {
-	*redis.Cmd
-	Run string // the run of the server that has answered, if the client knows it, as that of a Cluster's URL does
-}
+type Command struct{ *redis.Cmd }
 
 // NoRetry keeps the client library from sending a command again after a lost reply. The second SET
 // NX would find the key of the first, and look like a refusal by another holder.

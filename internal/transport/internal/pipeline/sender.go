@@ -39,19 +39,13 @@ type Sender struct {
 // Send sends the commands as one pipeline. If a reply is missing, it returns the earlier replies and the reason.
 // The error is redacted, and may be a [HookError].
 func (s *Sender) Send(ctx context.Context, commands ...[]any) ([]wire.Value, error) {
-	return s.SendBy(ctx, s.Client, commands...)
-}
-
-// SendBy sends the commands as one pipeline through client, which is either s.Client or the client that s.Client keeps
-// for one server of a cluster.
-func (s *Sender) SendBy(ctx context.Context, client Client, commands ...[]any) ([]wire.Value, error) {
-	return s.send(ctx, client, commands, s.Observe)
+	return s.send(ctx, commands, s.Observe)
 }
 
 // SendAndShow is like [Sender.Send], but also returns the commands with any changes by the client's hooks. The caller must not
 // read those commands after an error, because a hook may still be using them.
 func (s *Sender) SendAndShow(ctx context.Context, commands [][]any) (replies []wire.Value, sent []Command, err error) {
-	replies, err = s.send(ctx, s.Client, commands, func(ctx context.Context, commands [][]any, hooked []Command) {
+	replies, err = s.send(ctx, commands, func(ctx context.Context, commands [][]any, hooked []Command) {
 		sent = hooked
 		if s.Observe != nil {
 			s.Observe(ctx, commands, hooked)
@@ -60,22 +54,13 @@ func (s *Sender) SendAndShow(ctx context.Context, commands [][]any) (replies []w
 	return replies, sent, err
 }
 
-func (s *Sender) send(ctx context.Context, client Client, commands [][]any, observe Observer) ([]wire.Value, error) {
+func (s *Sender) send(ctx context.Context, commands [][]any, observe Observer) ([]wire.Value, error) {
 	ctx, cancel := context.WithTimeout(ctx, max(s.Timeout, TimeFor(len(commands)))+maxDelays*s.Pulse.Delay())
 	defer cancel()
 	s.busy.Add(1)
-	replies, unsent, err := Run(ctx, client, commands, observe)
+	replies, unsent, err := Run(ctx, s.Client, commands, observe)
 	s.Returned(int(s.busy.Add(-1)))
 	return replies, blameHook(wire.Redact(err), unsent)
-}
-
-// Ask sends one command through client, as a pipeline. It returns an error reply as an error, which is not redacted.
-func (s *Sender) Ask(ctx context.Context, client Client, command []any) (wire.Value, error) {
-	replies, err := s.SendBy(ctx, client, command)
-	if err != nil {
-		return wire.Value{}, err
-	}
-	return replies[0], replies[0].Err()
 }
 
 // Process sends one command through client, outside any pipeline and without a timeout. The error is not redacted.

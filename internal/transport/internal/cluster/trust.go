@@ -1,0 +1,294 @@
+package cluster
+
+import (
+	"errors"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/transport/node"
+	"github.com/redlock-go/redlock/internal/transport/slotdate"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// This file decides whether a member's replies count, by rule 1 and the end of rule 2 in the package comment.
+
+// term is one run of a server in one role. A server that has not told its run has a term with an empty run.
+type term struct {
+	isSet     bool
+	run       string
+	isReplica bool
+	promotion string // a primary keeps its run if it is demoted and promoted again
+}
+
+func termOf(id *wire.Identity) term {
+	if id.RunID == "" {
+		return term{isSet: true}
+	}
+	return term{isSet: true, run: strings.Clone(id.RunID), isReplica: id.Role == wire.Replica, promotion: id.Promotion()}
+}
+
+// trust is what is known of the server behind a member's socket.
+type trust struct {
+	isAdmitted atomic.Bool           // told equals admitted; it changes under mu
+	isDoubted  atomic.Bool           // votes wait for a discovery; it changes under mu
+	unfit      atomic.Pointer[error] // why the latest discovery has not admitted the term that the server has told, or nil
+
+	// answering is held while a reply is delivered. So once a term has been revoked, none of its replies is still on its way.
+	answering sync.Mutex
+
+	mu        sync.Mutex
+	told      term          // by the server on the member's socket, most recently
+	judged    term          // the latest one that has led to a discovery
+	admitted  term          // the one that the guard knows
+	confirmed clock.Instant // the admitted term has answered a question that was sent then
+	greeting  wire.Identity
+	counts    slotdate.Server // from the latest discovery
+	doubtedAt clock.Instant
+	votes     []heldVote
+}
+
+type heldVote struct {
+	call   *node.Call
+	answer node.Answer
+}
+
+// Admits reports whether the guard knows the run behind the member's socket, as a primary.
+func (m *member) Admits() bool { return m.trust.isAdmitted.Load() }
+
+// Greeted takes who the server behind a new socket is.
+func (m *member) Greeted(id wire.Identity, asked clock.Instant) {
+	m.trust.mu.Lock()
+	m.trust.greeting = id
+	m.trust.mu.Unlock()
+	m.meet(&id, asked)
+}
+
+// meet takes who the server behind the socket is, in the order of the socket's replies.
+func (m *member) meet(id *wire.Identity, asked clock.Instant) {
+	t := &m.trust
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if told := termOf(id); told != t.told {
+		t.told = told
+		m.setUnfit(nil)
+		m.open(told == t.admitted)
+	}
+	if t.told == t.admitted {
+		t.confirmed = clock.Later(t.confirmed, asked)
+	}
+	m.cluster.hasNews.Store(true)
+	m.cluster.rouse()
+}
+
+func (m *member) open(isAdmitted bool) {
+	if m.trust.isAdmitted.Swap(isAdmitted) != isAdmitted {
+		m.node.Wake()
+	}
+}
+
+func (m *member) setUnfit(why error) {
+	m.trust.unfit.Store(&why)
+	m.node.SetUnfit(why)
+}
+
+// whyUnfit returns why the server gets no calls, unless it does, or a discovery may yet admit it.
+func (m *member) whyUnfit() error {
+	if why := m.trust.unfit.Load(); why != nil && !m.Admits() {
+		return m.blame(*why)
+	}
+	return nil
+}
+
+// needsDiscovery reports whether the server has told a term that is new to the Cluster, or its votes wait.
+func (m *member) needsDiscovery() bool {
+	t := &m.trust
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.told != t.judged && t.told != t.admitted || t.isDoubted.Load() && (len(t.votes) > 0 || m.cluster.failure.Load() == nil)
+}
+
+// markJudged notes that a discovery is looking at a term which the server has told.
+func (m *member) markJudged(told term) {
+	m.trust.mu.Lock()
+	defer m.trust.mu.Unlock()
+	m.trust.judged = told
+}
+
+// refusalOfGreeting returns the server's error for INFO server, by which miniredis shows what it is.
+func (m *member) refusalOfGreeting() error {
+	m.trust.mu.Lock()
+	defer m.trust.mu.Unlock()
+	return m.trust.greeting.Err
+}
+
+// revokeUnless takes the vote from the admitted term, unless that is next. It reports whether the two differ.
+func (m *member) revokeUnless(next term) (hasChanged bool) {
+	t := &m.trust
+	t.mu.Lock()
+	if hasChanged = t.admitted != next; hasChanged {
+		t.admitted = term{}
+		m.open(false)
+	}
+	t.mu.Unlock()
+	if hasChanged {
+		t.answering.Lock()
+		defer t.answering.Unlock()
+	}
+	return hasChanged
+}
+
+// admit gives the vote to the term of a report, which the guard knows by now.
+func (m *member) admit(r *report) {
+	t := &m.trust
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.admitted, t.counts, t.confirmed = termOf(&r.id), slotdate.ReadServer(r.info), clock.Later(t.confirmed, r.sent)
+	m.setUnfit(nil)
+	m.open(t.told == t.admitted)
+}
+
+// refuse records why a discovery has not admitted the server. It does nothing if the server has told another term since.
+func (m *member) refuse(why error) {
+	t := &m.trust
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.told == t.judged && t.told != t.admitted {
+		m.setUnfit(why)
+	}
+}
+
+// known returns the term that the server has told last, and when the admitted term has last answered.
+func (m *member) known() (told term, confirmed clock.Instant) {
+	m.trust.mu.Lock()
+	defer m.trust.mu.Unlock()
+	return m.trust.told, m.trust.confirmed
+}
+
+var (
+	infoRunAndRole = []any{"info", "server", "replication"} // a fifth of the default sections' bytes
+	infoCounts     = []any{"info", "commandstats"}          // not INFO all, which is large, and which some servers refuse
+)
+
+// Probe returns the commands that ask the server who it is, and the function for their replies.
+func (m *member) Probe(depth node.Depth) (commands [][]any, heed func([]wire.Value, clock.Instant)) {
+	c, t := m.cluster, &m.trust
+	t.mu.Lock()
+	isMiniredis := t.greeting.IsMiniredis() && t.told.run == ""
+	t.mu.Unlock()
+	switch {
+	case isMiniredis: // see wire.InfoPlain
+		return [][]any{wire.InfoServer}, m.heedProbe
+	case depth == node.RunAndRole && !c.takesOneSection.Load(): // one command, because some services bill by the request
+		return [][]any{infoRunAndRole}, func(replies []wire.Value, asked clock.Instant) {
+			if reply := replies[0]; !wire.IsPassing(reply.Err()) && wire.RoleOf(reply.Text) == wire.Untold {
+				c.takesOneSection.Store(true)
+				return
+			}
+			m.meet(new(identityIn(replies[0])), asked)
+		}
+	case depth == node.WithCounts && c.naming().IsColocated:
+		return [][]any{wire.InfoPlain, infoCounts}, m.heedProbe
+	}
+	return [][]any{wire.InfoPlain}, m.heedProbe
+}
+
+// heedProbe takes the reply to INFO, and perhaps that to infoCounts.
+func (m *member) heedProbe(replies []wire.Value, asked clock.Instant) {
+	c, t := m.cluster, &m.trust
+	id := identityIn(replies[0])
+	if id.RunID != "" {
+		c.Memory.Update(c.Clock(), replies[0].Text)
+	}
+	if len(replies) > 1 && id.RunID != "" {
+		counts := slotdate.ReadServer(joinInfo(replies))
+		t.mu.Lock()
+		if counts.HasExportedSince(t.counts) {
+			t.doubtedAt = c.Clock()
+			t.isDoubted.Store(true)
+		}
+		t.mu.Unlock()
+	}
+	m.meet(&id, asked)
+}
+
+func identityIn(info wire.Value) wire.Identity { return wire.ReadIdentity(info, info, info) }
+
+// joinInfo returns the texts of the replies to INFO and infoCounts.
+func joinInfo(replies []wire.Value) (info string) {
+	for _, reply := range replies[:2] {
+		if reply.Kind == wire.Text {
+			info += reply.Text + "\r\n"
+		}
+	}
+	return info
+}
+
+var errUnknownTerm = errors.New("the server has restarted, or is not the primary that it was")
+
+// Answer gives a reply to the owner of its call, unless it must not count, or must wait for a discovery.
+func (m *member) Answer(call *node.Call, a node.Answer) {
+	c, t := m.cluster, &m.trust
+	t.answering.Lock()
+	defer t.answering.Unlock()
+	isAdmitted := m.Admits()
+	a.Known = isAdmitted && c.isKnown.Load()
+	if a.Reply.Kind == wire.Failure && strings.HasPrefix(a.Reply.Text, "CLUSTERDOWN") {
+		m.suspect() // it may be parted from the Cluster, or have left it, and cannot redirect to its successor
+	}
+	switch {
+	case call.Class == node.Question, a.Err != nil:
+	case !isAdmitted && !countsFromAnyServer(call, a.Reply):
+		a = node.Answer{Err: m.blame(node.Broken(errUnknownTerm))}
+	case call.Class == node.Acquire && t.isDoubted.Load() && m.holdVote(call, a):
+		return
+	}
+	m.deliver(call, a)
+}
+
+// countsFromAnyServer reports whether a reply means the same whichever server has given it. A deleted token is gone on any run. And
+// if a key has moved to a new primary that has no slot yet, a renewal that finds the token there shows that it was not lost.
+func countsFromAnyServer(call *node.Call, reply wire.Value) bool {
+	if call.Class == node.Renew {
+		return call.Asks && wire.ReadRenewal(reply).Outcome == wire.Done
+	}
+	return call.Class == node.Release && reply.Kind != wire.Failure
+}
+
+func (m *member) deliver(call *node.Call, a node.Answer) {
+	if a.Err == nil && (call.Class == node.Acquire || call.Class == node.Renew) {
+		m.cluster.countReply(m, a.Reply.Err())
+	}
+	call.Owner.Answer(call, a)
+}
+
+func (m *member) holdVote(call *node.Call, a node.Answer) (isHeld bool) {
+	t := &m.trust
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.isDoubted.Load() {
+		a.Reply = a.Reply.Clone()
+		t.votes = append(t.votes, heldVote{call, a})
+	}
+	return t.isDoubted.Load()
+}
+
+// releaseVotes ends the wait of the member's votes, if a discovery that began then was late enough for them. The votes fail with err,
+// unless that is nil.
+func (m *member) releaseVotes(began clock.Instant, err error) {
+	t := &m.trust
+	t.mu.Lock()
+	var votes []heldVote
+	if t.isDoubted.Load() && t.doubtedAt.Over(began) {
+		votes, t.votes = t.votes, nil
+		t.isDoubted.Store(err != nil && !m.cluster.Stopping()) // later votes must not count without a discovery either
+	}
+	t.mu.Unlock()
+	for _, v := range votes {
+		if err != nil {
+			v.answer = node.Answer{Err: err}
+		}
+		m.deliver(v.call, v.answer)
+	}
+}
