@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -133,7 +134,7 @@ func TestTheUnwrappedErrorsOfAQuorumErrorAreNeverNil(t *testing.T) {
 }
 
 func TestASilentPrimaryOfAClusterMayBeBusy(t *testing.T) {
-	require.True(t, mayBeBusy(wire.Error("CLUSTERDOWN the primary of slot 1: no answer within 150ms")))
+	require.True(t, mayBeBusy(&wire.ShardError{Addr: "10.0.0.1:7000", Err: wire.NoAnswerWithin(time.Second)}))
 }
 
 func TestAnOwnerIsQuotedOnlyIfItIsNotPrintable(t *testing.T) {

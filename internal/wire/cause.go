@@ -23,7 +23,7 @@ var causes = []struct {
 	{"full", []error{ErrFull}, []string{": oom ", "max number of clients"}},
 	{"loading", []error{ErrLoading}, []string{": loading "}},
 	{"tls", []error{ErrSpeaksTLS}, []string{"tls: ", "x509: "}},
-	{"timeout", []error{ErrNoAnswer, ErrTimedOut}, []string{"i/o timeout"}},
+	{"timeout", []error{ErrNoAnswer, ErrTimedOut}, []string{"i/o timeout", string(ErrNoAnswer), string(ErrTimedOut)}},
 	{"unreachable", nil, []string{"dial ", "connection ", "eof", "broken pipe", "closed pipe"}},
 }
 

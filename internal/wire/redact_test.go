@@ -46,17 +46,6 @@ func TestAnExpiredClientCertificateIsExplainedInBothWordings(t *testing.T) {
 	}
 }
 
-func TestAClustersReplyKeepsItsTextUnlessItMayAnswerALogin(t *testing.T) {
-	for text, isKept := range map[string]bool{
-		"MISCONF Errors writing to the AOF file: No space left on device":               true,
-		"BUSY Redis is busy running a script. You can only call SCRIPT KILL.":           true,
-		"ERR Script attempted to access a non local key script: 1f, on @user_script:4.": true,
-		"ERR no such tenant: secret": false,
-	} {
-		require.Equal(t, isKept, RedactUnknown(Value{Kind: Failure, Text: text}).Text == text, text)
-	}
-}
-
 func TestAHarmlessReplyDoesNotVouchForThoseThatAreJoinedToIt(t *testing.T) {
 	for _, harmless := range []Error{"redis: nil", "NOAUTH Authentication required."} {
 		joined := fmt.Errorf("no Sentinel answers: %w", errors.Join(harmless, Error("ERR invalid password: secret")))

@@ -36,7 +36,7 @@ func TestAllListsAgreeAboutEachErrorReply(t *testing.T) {
 	for code, want := range errorReplies {
 		reply := Value{Kind: Failure, Text: code + " and its reason"}
 		err := reply.Err()
-		assert.Equal(t, reply, RedactUnknown(reply), "%s in advice.go: without advice, a Cluster erases it", code)
+		assert.NotEqual(t, err, Explain(err), "%s in advice.go", code)
 		assert.Equal(t, want.cause, Cause(Explain(err)), "%s in cause.go", code)
 		assert.Equal(t, want.passes, IsPassing(err), "%s in refusal.go, passingCause", code)
 		assert.Equal(t, want.isOfKey, IsAboutKey(err), "%s in refusal.go, keyCause", code)

@@ -199,9 +199,7 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		"ACL failure in script: User x has no permissions to run the 'pexpire' command":     "EVALSHA",
 		"CROSSSLOT Keys in request":                                                         "independent nodes",
 		"CLUSTERDOWN Hash slot not served":                                                  "wait for its failover",
-		"CLUSTERDOWN the primary of slot 5: no answer within 100ms":                         "the network",
 		"TRYAGAIN Multiple keys request during rehashing of slot":                           "moving the slot",
-		"TRYAGAIN the key's primary does not answer writes":                                 "CLIENT PAUSE",
 		"NOAUTH Authentication required.":                                                   "put it into the node's URL",
 		"WRONGPASS invalid username-password pair":                                          "check user and password",
 		"NOPERM this user has no permissions to run the 'select' command":                   "add +select",
@@ -243,7 +241,7 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		}
 		require.Equal(t, errors.New(reply), Explain(errors.New(reply)), "not said by a node")
 	}
-	require.Len(t, advice, 23, "the table above has them all")
+	require.Len(t, advice, 21, "the table above has them all")
 }
 
 func TestExplainLeavesOtherErrorsAsTheyAre(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -64,7 +65,11 @@ func TestOnlyAServerThatMayEvictIsAskedForItsMemoryEverySecond(t *testing.T) {
 				require.NoError(t, w.Hold(l, "orders", time.Minute).Release(t.Context()))
 				time.Sleep(100 * time.Millisecond)
 			}
-			require.InEpsilon(t, want, int(m.asked.Load()), 0.34, policy)
+			if seam.LayersOf(l).Nodes.Node(0).IsCluster() { // a member asks ahead of its acquires anyway, here ahead of every third
+				require.InEpsilon(t, 100, int(m.asked.Load()), 0.1, policy)
+			} else {
+				require.InEpsilon(t, want, int(m.asked.Load()), 0.34, policy)
+			}
 		})
 	}
 }

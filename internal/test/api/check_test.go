@@ -258,17 +258,15 @@ func TestAProbeKeyThatTheScriptCannotReleaseIsDeleted(t *testing.T) {
 	})
 }
 
-func TestAProbeKeyThatTheScriptCannotReleaseLeavesAClusterWithoutDEL(t *testing.T) {
+func TestAProbeKeyThatTheScriptCannotReleaseIsDeletedInACluster(t *testing.T) {
 	world.Run(t, 2, func(t *testing.T, w *world.World) {
 		l := openSharded(w)
 		require.NoError(t, l.Ping(t.Context()))
 		w.Each(func(n *world.Node) { n.FailPrefix("EVAL", "NOPERM this user has no permissions to run the command") })
-		w.Each((*world.Node).Record)
 		r, err := l.Check(t.Context())
 		require.NoError(t, err)
 		require.Contains(t, fmt.Sprint(r.Findings), "no-script-permission")
 		requireNoProbeKey(w)
-		w.Each(func(n *world.Node) { require.Empty(t, n.Commands("DEL redlock-check:")) })
 	})
 }
 

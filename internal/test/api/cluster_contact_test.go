@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -47,27 +48,22 @@ func TestTheFirstLockOfAClusterOutlastsALookUpOfFourNodeTimeouts(t *testing.T) {
 	})
 }
 
-func TestAPrimaryThatTheClientsMapLacksLeavesTheOthersTheirVotes(t *testing.T) {
+func TestTwoAddressesOfOneServerLeaveThatServerItsVote(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		refuse(w.Nodes[0], "EXISTS", "MOVED 100 127.0.0.1:2")
-		var reads atomic.Int32
 		client := redis.NewClusterClient(&redis.ClusterOptions{
 			PoolSize: 1000, Protocol: 2, Dialer: w.Nodes[0].Dial,
 			ClusterSlots: func(context.Context) ([]redis.ClusterSlot, error) {
-				slots := []redis.ClusterSlot{
+				return []redis.ClusterSlot{
 					{End: 99, Nodes: []redis.ClusterNode{{Addr: "127.0.0.1:1"}}},
 					{Start: 100, End: wire.Slots - 1, Nodes: []redis.ClusterNode{{Addr: "127.0.0.1:2"}}},
-				}
-				if reads.Add(1) > 1 { // only the Locker learns of the second
-					slots = slots[:1]
-				}
-				return slots, nil
+				}, nil
 			},
 		})
 		closeAndDrain(w, client, 2*time.Minute)
 		l := w.OpenClients([]redis.UniversalClient{client})
 		_, err := l.TryAcquire(t.Context(), wire.KeyIn(100), time.Minute)
-		require.ErrorContains(t, err, "the primary of slot 100")
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		require.ErrorContains(t, err, "primary 127.0.0.1:2")
 		w.Hold(l, wire.KeyIn(0), time.Minute)
 	})
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -220,9 +219,12 @@ func TestADeadPrimaryDoesNotTakeAWorkingClusterOutOfService(t *testing.T) {
 		require.NoError(t, w.Hold(l, low.key(1), holdersTTL).Release(t.Context()))
 		for i := range 10 {
 			_, err := l.TryAcquire(t.Context(), high.key(i), holdersTTL)
-			require.ErrorContains(t, err, "CLUSTERDOWN")
+			require.ErrorContains(t, err, "primary "+high.Addr)
 		}
-		require.NoError(t, l.Stats().Nodes[0].Err)
+		stats := l.Stats().Nodes[0]
+		require.NoError(t, stats.Err)
+		require.Equal(t, 1, stats.PrimariesDown)
+		require.Contains(t, stats.Primaries, high.Addr)
 	})
 }
 
@@ -242,7 +244,6 @@ func TestAMoveFromAPlainServerToAClusterPausesEverySlot(t *testing.T) {
 		address.target.Store(cluster)
 		plain.Stop()
 		time.Sleep(6 * time.Second)
-		require.True(t, seam.LayersOf(l).Nodes.Node(0).IsCluster())
 		_, err := l.TryAcquire(t.Context(), "orders", holdersTTL)
 		require.ErrorContains(t, err, "vote withheld")
 	})

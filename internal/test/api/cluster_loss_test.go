@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -33,23 +33,55 @@ type lossyCluster struct {
 	delay func(written string) time.Duration // is called with mu held
 }
 
+// lossyConn takes writes at once, as a kernel does, and delivers them in order. Closing it discards those that are on their way.
 type lossyConn struct {
 	net.Conn
 	cluster *lossyCluster
+	packets chan packet
+	life    context.Context
+	end     context.CancelFunc
 }
 
-func (c lossyConn) Write(p []byte) (int, error) {
+type packet struct {
+	data []byte
+	due  time.Time
+}
+
+func (c *lossyCluster) wrap(inner net.Conn) net.Conn {
+	conn := &lossyConn{Conn: inner, cluster: c, packets: make(chan packet, 1<<10)}
+	conn.life, conn.end = context.WithCancel(context.Background())
+	go func() {
+		for {
+			select {
+			case p := <-conn.packets:
+				if clock.Sleep(conn.life, time.Until(p.due)) {
+					_, _ = inner.Write(p.data)
+				}
+			case <-conn.life.Done():
+				return
+			}
+		}
+	}()
+	return conn
+}
+
+func (c *lossyConn) Write(p []byte) (int, error) {
 	c.cluster.mu.Lock()
 	late := c.cluster.delay(string(p))
 	c.cluster.mu.Unlock()
-	time.Sleep(late)
-	return c.Conn.Write(p)
+	c.packets <- packet{slices.Clone(p), time.Now().Add(late)}
+	return len(p), nil
+}
+
+func (c *lossyConn) Close() error {
+	c.end()
+	return c.Conn.Close()
 }
 
 func openLossyCluster(w *world.World) *lossyCluster {
 	c := &lossyCluster{delay: func(string) time.Duration { return 0 }}
 	w.Each(func(n *world.Node) { n.Delay(time.Millisecond) })
-	c.Locker = openShards(w, w.Nodes, func(conn net.Conn) net.Conn { return lossyConn{conn, c} })
+	c.Locker = openShards(w, w.Nodes, c.wrap)
 	require.NoError(w.T, c.try("first"))
 	time.Sleep(3 * time.Second)
 	return c
@@ -82,15 +114,6 @@ func contains(text string) func(written string) bool {
 	return func(written string) bool { return strings.Contains(written, text) }
 }
 
-// isTrialOn recognizes the script that a greeting tries on one shard of three.
-func isTrialOn(shard int) func(written string) bool {
-	return func(written string) bool {
-		words := strings.Fields(written)
-		key := words[len(words)-1]
-		return strings.HasPrefix(key, wire.GreetingKey) && 3*wire.Slot(key)/wire.Slots == shard
-	}
-}
-
 // dialInVain makes a call in a hiccup, which ends before the dial beside that call does. It returns a second later.
 func (c *lossyCluster) dialInVain(t *testing.T) {
 	end := time.Now().Add(100 * time.Millisecond)
@@ -108,66 +131,50 @@ func TestAClusterGetsASpareDialAfterOneInVain(t *testing.T) {
 	})
 }
 
-// A lost acquire leads to a greeting, which loses its question for one primary, or its trial of a script. The trial on shard 1
-// is left out, because the greeting waits for that one however long it takes.
-func TestAGreetingAsksASilentPrimaryAgain(t *testing.T) {
-	for name, isLost := range map[string]func(written string) bool{
-		"question": contains("commandstats"), "trial on shard 0": isTrialOn(0), "trial on shard 2": isTrialOn(2),
-	} {
-		world.Run(t, 3, func(t *testing.T, w *world.World) {
-			c := openLossyCluster(w)
-			c.dialInVain(t) // or the spare dial would make up for the loss
-			c.loseTwice(contains("order"), isLost)
-			require.NoError(t, c.try("order"), name)
-			for shard := range 3 {
-				require.NoError(t, c.try(wire.KeyIn((2*shard+1)*wire.Slots/6)), name)
+// A discovery loses its question for one primary. If that primary counted as down, the Cluster would have no code.
+func TestADiscoveryAsksASilentPrimaryAgain(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		c := openLossyCluster(w)
+		var questions atomic.Int32
+		c.delayBy(func(written string) time.Duration {
+			if strings.Contains(written, "commandstats") && questions.Add(1) == 1 {
+				return 3 * lostPacket
 			}
+			return 0
 		})
-	}
+		for questions.Load() == 0 {
+			time.Sleep(10 * time.Millisecond)
+		}
+		time.Sleep(70 * time.Millisecond)
+		require.EqualValues(t, 4, questions.Load())
+		for shard := range 3 {
+			require.NoError(t, c.try(wire.KeyIn((2*shard+1)*wire.Slots/6)))
+		}
+	})
 }
 
-// Two acquires in different pipelines lose one packet and two. Both calls are repeated on a new bridge and end well, and then
-// the first acquire locks its free keys. If it has several, its pipeline does not name them, so it may be taken for the other.
-func TestALateAcquireIsUndoneWhenItsOwnPipelineIsBack(t *testing.T) {
+// The acquire is repeated on a new connection, and its first copy must not lock the key after the release.
+func TestAnAcquireThatHasLostAPacketLeavesNoKey(t *testing.T) {
 	for _, keys := range [][]string{{"order"}, {"{order}1", "{order}2"}} {
 		world.Run(t, 3, func(t *testing.T, w *world.World) {
 			c, begin := openLossyCluster(w), time.Now()
-			lateBy := map[string]time.Duration{"order": lostPacket, "invoice": 3 * lostPacket}
-			c.delayBy(func(written string) time.Duration {
-				for key, late := range lateBy {
-					if strings.Contains(written, key) {
-						delete(lateBy, key)
-						return late
-					}
-				}
-				return 0
-			})
-			invoice := world.Go(func() error { time.Sleep(10 * time.Millisecond); return c.try("invoice") })
+			c.loseTwice(contains("order"))
 			require.NoError(t, w.HoldAll(c.Locker, keys, 8*time.Second).Release(t.Context()))
-			require.NoError(t, <-invoice)
 			require.Less(t, time.Since(begin), lostPacket)
-			time.Sleep(time.Until(begin.Add(lostPacket - 10*time.Millisecond)))
-			c.delayBy(func(written string) time.Duration {
-				if len(keys) == 1 {
-					assert.NotContains(t, written, "invoice", "a rollback is repeated before its own pipeline is back")
-				}
-				return 0
-			})
-			time.Sleep(40 * time.Millisecond)
-			require.NoError(t, w.HoldAll(c.Locker, keys, 8*time.Second).Release(t.Context()))
-			c.delayBy(func(string) time.Duration { return 0 })
+			time.Sleep(3 * lostPacket)
+			w.RequireNoKey(keys[0])
 		})
 	}
 }
 
-// An acquire arrives after its timeout, and the greetings beside it take longer still. If the rollback were sent on the old bridge,
-// it would overtake the acquire, which would then lock the key until the rollback's next repeat.
-func TestARollbackDoesNotOvertakeItsAcquireOnABridgeThatHasTimedOut(t *testing.T) {
+// An acquire arrives after its timeout, and the greetings beside it take longer still. If the rollback overtook the acquire, that
+// would lock the key until the rollback's next repeat.
+func TestARollbackFollowsItsAcquireToAPrimaryThatHasTimedOut(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		c := openLossyCluster(w)
 		late, end := 2*lostPacket, time.Now().Add(500*time.Millisecond)
 		c.delayBy(func(written string) (delay time.Duration) {
-			if strings.Contains(written, "commandstats") {
+			if strings.Contains(written, "persistence") {
 				delay = time.Until(end)
 			} else if strings.Contains(written, "order") {
 				delay, late = late, 0
@@ -180,11 +187,8 @@ func TestARollbackDoesNotOvertakeItsAcquireOnABridgeThatHasTimedOut(t *testing.T
 	})
 }
 
-// 64 callers make five calls a second each. A request or its reply is lost in 2 % of the round trips, so 4 % of the calls
-// are delayed by a packet of their own. Calls that wait behind the pipelines of other callers would raise that to about 20 %.
-//
-// Calls fail in rare bursts of about 50, when a pipeline loses a packet and the greetings beside it lose several. One burst is
-// over 1 % of a short run, so only the long run can judge the share that fails.
+// 64 callers make five calls a second each. A request or its reply is lost in 2 % of the round trips. The calls behind it on the
+// socket wait too, until the connection is replaced, but they must not wait for the kernel to repeat the packet.
 func TestABusyClusterRidesOutOnePercentLoss(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		c, random := openLossyCluster(w), rand.New(w.Dice.Split())
@@ -206,7 +210,7 @@ func TestABusyClusterRidesOutOnePercentLoss(t *testing.T) {
 					begin := time.Now()
 					if c.try(fmt.Sprint("order", calls.Add(1))) != nil {
 						failed.Add(1)
-					} else if time.Since(begin) > 50*time.Millisecond {
+					} else if time.Since(begin) >= lostPacket {
 						delayed.Add(1)
 					}
 				}
@@ -216,8 +220,6 @@ func TestABusyClusterRidesOutOnePercentLoss(t *testing.T) {
 		t.Logf("of %d calls, %d were delayed and %d have failed", calls.Load(), delayed.Load(), failed.Load())
 		require.NoError(t, held.Err())
 		require.LessOrEqual(t, delayed.Load()+failed.Load(), calls.Load()/10)
-		if long.Enabled() {
-			require.LessOrEqual(t, failed.Load(), calls.Load()/100)
-		}
+		require.LessOrEqual(t, failed.Load(), calls.Load()/100)
 	})
 }

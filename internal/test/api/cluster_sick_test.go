@@ -13,6 +13,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // These tests are about a shard that answers reads, but refuses or pauses writes.
@@ -138,8 +139,7 @@ func TestAPausedShardSaysSoAndKeepsItsLocksWhileAnotherRestarts(t *testing.T) {
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
 		time.Sleep(time.Second)
 		_, err = l.TryAcquire(t.Context(), sick.key(2), holdersTTL)
-		require.ErrorContains(t, err, "does not answer writes")
-		require.NotContains(t, err.Error(), "moving the slot")
+		require.ErrorContains(t, err, "primary "+sick.Addr)
 		healthy.restart("")
 		time.Sleep(8 * time.Second)
 		require.NoError(t, k.Renew(t.Context(), holdersTTL))
@@ -176,13 +176,13 @@ func TestOnlyAShardsSuccessorCanShowAKey(t *testing.T) {
 }
 
 // Only a young primary can show that it still refuses keys after a restart.
-func TestAGreetingInsistsOnAYoungPrimary(t *testing.T) {
+func TestOnlyAYoungPrimaryIsTriedWithAWrite(t *testing.T) {
 	withEachShardSick(t, func(t *testing.T, w *world.World, young, old *primary) {
 		young.StartedAgo(time.Minute)
 		young.Record()
 		old.Record()
 		w.Hold(openSharded(w), old.key(0), holdersTTL)
-		require.NotEmpty(t, young.Commands("EVALSHA"))
-		require.Empty(t, old.Commands("EVALSHA"))
+		require.NotEmpty(t, young.Commands("PEXPIRE "+wire.GreetingKey))
+		require.Empty(t, old.Commands("PEXPIRE "+wire.GreetingKey))
 	})
 }

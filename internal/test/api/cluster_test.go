@@ -17,6 +17,7 @@ import (
 	"github.com/redlock-go/redlock/internal/test/fakenode"
 	"github.com/redlock-go/redlock/internal/test/hook"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -53,7 +54,7 @@ func clientOfShards(w *world.World, shards []*world.Node, wrap func(net.Conn) ne
 	return client
 }
 
-// As after a redirection, no connection breaks, and the latest discovery of the topology is only a moment old.
+// As behind a proxy, no connection breaks. The latest probe has just ceased to cover acquires, and a holder's next is not due yet.
 func TestTheFirstGrantOfAnotherPrimaryDoesNotCount(t *testing.T) {
 	for i, key := range []string{wire.KeyIn(0), wire.KeyIn(wire.Slots - 1)} {
 		world.Run(t, 2, func(t *testing.T, w *world.World) {
@@ -62,6 +63,7 @@ func TestTheFirstGrantOfAnotherPrimaryDoesNotCount(t *testing.T) {
 
 			w.Nodes[i].SetRunID("successor")
 			w.Nodes[i].Server().FlushAll()
+			time.Sleep(node.CountsPeriod)
 			_, err := l.TryAcquire(t.Context(), key, time.Hour)
 			require.ErrorIs(t, err, redlock.ErrNoQuorum)
 			require.ErrorContains(t, err, "vote withheld")
@@ -112,29 +114,21 @@ func TestAPrimaryThatStartsAfterTheFirstContactHasRestarted(t *testing.T) {
 	})
 }
 
-// With ReadOnly, a former primary redirects the SET to its successor, but runs the script that asks who it is.
+// A replica with replica-read-only no takes the SET.
 func TestAGrantDoesNotCountOnTheWordOfAReplica(t *testing.T) {
-	for _, allowsInfoInScripts := range []bool{true, false} {
-		world.Run(t, 2, func(t *testing.T, w *world.World) {
-			var demoted atomic.Bool
-			w.Nodes[0].Answer(func(c *server.Peer, command string) bool {
-				switch {
-				case !allowsInfoInScripts && strings.HasPrefix(command, "EVAL ") && strings.Contains(command, "'INFO'"):
-					c.WriteError("ERR This Redis command is not allowed from script")
-				case demoted.Load() && (command == "INFO" || command == "INFO replication"):
-					c.WriteBulk("run_id:" + w.Nodes[0].RunID() + "\r\nrole:slave\r\n")
-				default:
-					return false
-				}
-				return true
-			})
-			l, tag := openSharded(w), "{"+wire.KeyIn(0)+"}"
-			w.Hold(l, tag+"before", time.Hour)
-			demoted.Store(true)
-			_, err := l.TryAcquire(t.Context(), tag+"after", time.Hour)
-			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		l, tag := openSharded(w), "{"+wire.KeyIn(0)+"}"
+		require.NoError(t, w.Hold(l, tag+"before", time.Hour).Release(t.Context()))
+		w.Nodes[0].Answer(func(c *server.Peer, command string) bool {
+			if command == "INFO" {
+				c.WriteBulk("run_id:" + w.Nodes[0].RunID() + "\r\nrole:slave\r\n")
+			}
+			return command == "INFO"
 		})
-	}
+		time.Sleep(node.CountsPeriod)
+		_, err := l.TryAcquire(t.Context(), tag+"after", time.Hour)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+	})
 }
 
 func TestAClusterVotesUnguardedOnlyIfAllItsPrimariesRefuseForGood(t *testing.T) {
@@ -197,7 +191,6 @@ func TestClusterIsGuardedOnceItsPrimariesAllowInfo(t *testing.T) {
 	})
 }
 
-// go-redis leaves the redirection as the command's error if the next server does not reply.
 func TestAReleaseIsRepeatedIfItsConnectionBreaksAfterARedirection(t *testing.T) {
 	for _, redirection := range []string{"ASK", "MOVED"} {
 		world.Run(t, 2, func(t *testing.T, w *world.World) {
@@ -205,8 +198,13 @@ func TestAReleaseIsRepeatedIfItsConnectionBreaksAfterARedirection(t *testing.T) 
 			var tries atomic.Int32
 			w.Nodes[0].Fail(func(command string) string {
 				if strings.Contains(command, k.Token()) && tries.Add(1) == 1 {
-					w.Nodes[1].Cut()
 					return redirection + " 0 " + w.Nodes[1].Addr
+				}
+				return ""
+			})
+			w.Nodes[1].Fail(func(command string) string {
+				if strings.Contains(command, k.Token()) {
+					w.Nodes[1].Cut()
 				}
 				return ""
 			})

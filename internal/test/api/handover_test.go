@@ -58,7 +58,7 @@ func TestDistantWaiterKeepsItsTurnInACluster(t *testing.T) {
 		})
 		near := openShards(w, w.Nodes, func(c net.Conn) net.Conn { return c })
 		slow := &lossyCluster{delay: func(string) time.Duration { return 5 * time.Millisecond }}
-		far := openShards(w, w.Nodes, func(c net.Conn) net.Conn { return lossyConn{c, slow} })
+		far := openShards(w, w.Nodes, slow.wrap)
 		k := w.Hold(w.Open(), "orders", time.Minute)
 		first := w.StartWaiting(far, "orders")
 		time.Sleep(time.Second)

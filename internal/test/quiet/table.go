@@ -60,13 +60,12 @@ var table = map[string]Costs{
 		OneASecond: Cost{0, 372, 27_800, 12, 78},
 	},
 
-	// Each question for the run goes to all three primaries. The slots are read every 30 s. go-redis reads them once a
-	// minute too, and adds a connection to its pool if that meets another command. It also leaves the deadlines of its
-	// connections set, which wakes the process twice after a pipeline.
+	// A holder asks all three primaries for their runs, and an acquire only its own, with two commands. Every 30 s, each primary
+	// gets the three commands of a discovery.
 	"a Cluster's URL": {
-		Idle:       Cost{1, 55, 1_520, 1, 38},
-		Holding:    Cost{1, 386, 17_400, 1, 500},
-		OneASecond: Cost{1, 319, 23_300, 1, 200},
+		Idle:       Cost{0, 36, 700, 0, 22},
+		Holding:    Cost{0, 385, 16_850, 0, 385},
+		OneASecond: Cost{0, 258, 18_200, 0, 66},
 	},
 }
 

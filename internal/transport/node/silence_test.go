@@ -28,7 +28,7 @@ func TestWhenTheWorkerDialsBesideItsConnection(t *testing.T) {
 		"nor if the node is slow":          {func(f *dialFacts) { f.isSlow, f.pause = true, time.Second }, time.Second},
 		"but if a client's pool is slow":   {func(f *dialFacts) { f.isSlow, f.isOpaque, f.pause = true, true, time.Second }, 76 * ms},
 		"and after a dial that has helped": {func(f *dialFacts) { f.pause = time.Second }, 75 * ms},
-		"after a Cluster's short pause":    {func(f *dialFacts) { inVain(f); f.isOpaque, f.silence, f.pause = true, 100*ms, 50*ms }, 50 * ms},
+		"after a Cluster's short pause":    {func(f *dialFacts) { inVain(f); f.silence, f.pause = 100*ms, 50*ms }, 50 * ms},
 
 		"if watched, after 50 ms":          {func(f *dialFacts) { f.isWatched, f.patience = true, 50*ms }, 50 * ms},
 		"and then every 250 ms":            {func(f *dialFacts) { inVain(f); f.isWatched, f.realSilence = true, 300*ms }, 150 * ms},
@@ -72,7 +72,9 @@ func TestOnlyAClusterGetsASecondDialBeforeThePause(t *testing.T) {
 	} {
 		w := &worker{Node: &Node{Options: Options{Timeout: 4 * soon}}, upSince: momentAt(test.madeAt)}
 		w.dialer.began = momentAt(test.dialedAt)
-		w.clustered.Store(test.isCluster)
+		if test.isCluster {
+			w.Router = struct{ Router }{}
+		}
 		assert.Equal(t, test.want, w.pauseAfterDial(connState{answered: test.answered}, momentAt(10*s)), name)
 	}
 }

@@ -59,7 +59,7 @@ type state func() state
 func (n *Node) Run() error {
 	defer close(n.exited)
 	n.Chance.Yield(n.Index) // the workers start together, and a test may want them in order
-	w := &worker{Node: n, dialer: newDialer(n), connectBy: ContactTimeouts * n.Timeout, exitBy: never}
+	w := &worker{Node: n, dialer: newDialer(n), connectBy: n.Pulse.Now() + ContactTimeouts*n.Timeout, exitBy: never}
 	w.timer = time.AfterFunc(never, w.onTimer)
 	defer w.timer.Stop()
 	for next := w.dialing(); next != nil; {

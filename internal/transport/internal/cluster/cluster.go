@@ -53,10 +53,13 @@ type Cluster struct {
 	unfit    atomic.Pointer[error]    // from the latest call of Hooks.Met
 	isKnown  atomic.Bool              // Hooks.Met has accepted the latest identity
 
-	isIntroduced, isWatched atomic.Bool
-	takesOneSection         atomic.Bool // a primary has refused an INFO with two sections
-	hasNews                 atomic.Bool // there is something to tell Hooks.Met
-	wantsCode               atomic.Bool // see RefreshRole
+	isIntroduced    atomic.Bool
+	takesOneSection atomic.Bool // a primary has refused an INFO with two sections
+	hasNews         atomic.Bool // there is something to tell Hooks.Met
+	wantsCode       atomic.Bool // see RefreshRole
+
+	isWatched, isWatching atomic.Bool // what Watch was told, and what the members were
+	watchTimer            *time.Timer // calls watchOwners
 
 	limbo *node.Node // never runs, and keeps the debts that cannot be routed yet
 
@@ -72,11 +75,11 @@ type Cluster struct {
 	readings []chan struct{}    // one for each call of AskFirst, closed at its answer
 
 	// These belong to Run.
-	nodes                       []*node.Node // all that may still be running
-	discovered, glanced, toldAt clock.Instant
-	failures                    int // discoveries in a row
-	reported                    node.Reports
-	wasDown                     bool
+	nodes               []*node.Node // all that may still be running
+	discovered, glanced clock.Instant
+	failures            int // discoveries in a row
+	reported            node.Reports
+	wasDown             bool
 }
 
 type failure struct {
@@ -91,6 +94,7 @@ func New(cfg Config) *Cluster {
 		Config: cfg, members: make(map[string]*member), limbo: node.Open(cfg.Options, nil),
 		wake: make(chan struct{}, 1), exited: make(chan struct{}),
 	}
+	c.watchTimer = time.AfterFunc(never, c.watchOwners)
 	c.life, c.stop = context.WithCancel(context.Background())
 	c.promotions.dates, c.promotions.dating = make(map[string]handshake.Promotion), make(map[string]chan struct{})
 	if cfg.Client == nil {
@@ -108,7 +112,8 @@ func (c *Cluster) Run() error {
 	timer := time.NewTimer(never)
 	defer timer.Stop()
 	for !c.Stopping() {
-		wait := min(c.tidy(), c.tell(), c.report())
+		c.tell()
+		wait := min(c.tidy(), c.report())
 		untilDiscovery, untilGlance := c.untilDiscovery(), c.untilGlance()
 		switch {
 		case untilDiscovery <= 0:
@@ -176,12 +181,27 @@ func (c *Cluster) RefreshRole() {
 	c.rouse()
 }
 
-// Watch says whether a restart of any primary must be noticed at once. All are watched, because a held key may have moved.
+// Watch says whether a restart of any primary must be noticed at once. All are watched, because a held key may have moved. But
+// the probe ahead of an acquire has just seen its primary, so the others need not be asked for a lock that is held only briefly.
 func (c *Cluster) Watch(on bool) {
 	c.isWatched.Store(on)
-	for _, p := range c.primaries() {
-		p.member.node.Watch(on)
+	if on {
+		c.watchTimer.Reset(node.CountsPeriod)
+	} else if c.watchTimer.Stop(); c.isWatching.Load() {
+		c.watchOwners()
 	}
+}
+
+// watchOwners passes the state of Watch to the members.
+func (c *Cluster) watchOwners() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.isWatching.Store(true) // first, so that a concurrent Watch(false) is not lost
+	on := c.isWatched.Load()
+	for _, m := range c.members {
+		m.node.Watch(on && m.isOwner.Load())
+	}
+	c.isWatching.Store(on)
 }
 
 // Stop refuses new calls, and allows the members two node timeouts to finish queued calls and debts. It does not wait.
@@ -198,6 +218,7 @@ func (c *Cluster) Exited() <-chan struct{} { return c.exited }
 
 // end stops the members, and waits for all goroutines.
 func (c *Cluster) end() {
+	c.watchTimer.Stop()
 	c.sendAtStop()
 	c.evict()
 	for _, m := range c.members {

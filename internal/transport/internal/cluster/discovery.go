@@ -134,19 +134,6 @@ func (c *Cluster) revoke(t *topology) (changed []*member) {
 	return changed
 }
 
-// watchOwners passes the state of [Cluster.Watch] to all members, also if that is called meanwhile.
-func (c *Cluster) watchOwners() {
-	for {
-		on := c.isWatched.Load()
-		for _, m := range c.members {
-			m.node.Watch(on && m.isOwner.Load())
-		}
-		if on == c.isWatched.Load() {
-			return
-		}
-	}
-}
-
 // awaitAll waits until the channels are closed, but for limit at most.
 func (c *Cluster) awaitAll(channels []chan struct{}, limit time.Duration) {
 	end := c.Pulse.Now() + limit
@@ -159,8 +146,7 @@ func (c *Cluster) awaitAll(channels []chan struct{}, limit time.Duration) {
 // AskFirst that the hook has made.
 func (c *Cluster) meet(t *topology, heard clock.Instant) (readings []chan struct{}) {
 	c.hasNews.Store(false)
-	c.toldAt = c.Clock()
-	id := t.identity(c.toldAt)
+	id := t.identity(c.Clock())
 	if !c.Trusted {
 		c.latestPromotion(t).AddTo(&id)
 	}
@@ -173,15 +159,12 @@ func (c *Cluster) meet(t *topology, heard clock.Instant) (readings []chan struct
 	return readings
 }
 
-// tell passes on what the members' probes have confirmed, and returns when to call it again. One primary must not vouch for the
-// others, so the Cluster has answered only as recently as each of its primaries.
-func (c *Cluster) tell() (wait time.Duration) {
+// tell passes on what the members' probes have confirmed. One primary must not vouch for the others, so the
+// Cluster has answered only as recently as each of its primaries.
+func (c *Cluster) tell() {
 	t := c.topology.Load()
 	if t == nil || !c.hasNews.Load() {
-		return never
-	}
-	if wait := troublePause - c.Clock().Since(c.toldAt); wait > 0 {
-		return wait
+		return
 	}
 	heard := c.Clock()
 	for _, p := range t.primaries {
@@ -192,7 +175,6 @@ func (c *Cluster) tell() (wait time.Duration) {
 		}
 	}
 	c.meet(t, heard)
-	return never
 }
 
 // glance reads one map of slots while a primary is in trouble, and begins a discovery unless the map confirms the topology. That

@@ -185,6 +185,10 @@ func (t *topology) named(name string) *primary {
 
 func (t *topology) has(fits func(*primary) bool) bool { return slices.ContainsFunc(t.primaries, fits) }
 
+func (t *topology) hasRun(run string) bool {
+	return t.has(func(p *primary) bool { return p.run == run })
+}
+
 func (t *topology) up() []*primary {
 	return slices.DeleteFunc(slices.Clone(t.primaries), func(p *primary) bool { return p.err != nil })
 }
@@ -273,20 +277,22 @@ func (t *topology) changeSince(former *topology, began clock.Instant) wire.Chang
 	change, successors := wire.Change{After: began}, make(map[*primary]bool)
 	var texts []string
 	for _, was := range former.primaries {
-		if t.has(func(p *primary) bool { return p.run == was.run }) {
+		if t.hasRun(was.run) {
 			continue
 		}
 		p := cmp.Or(t.named(was.name), t.primaries[t.owners[was.middle()]])
-		isNew := p.err == nil && !former.has(func(other *primary) bool { return other.run == p.run })
-		if successors[p] = true; was.teller == nil {
-			change.IsReplaced = change.IsReplaced || p.name != was.name
-			texts = append(texts, p.addr+" has answered for the first time")
-			continue
+		successors[p] = true
+		isNew, isSame := !former.hasRun(p.run), strings.HasPrefix(was.run, wire.PrimaryRun(p.name, ""))
+		var confirmed clock.Instant
+		after, text := began, " has left"
+		if was.teller != nil {
+			_, confirmed = was.teller.known()
+			after = clock.Later(confirmed, was.teller.namedAt)
 		}
-		_, confirmed := was.teller.known()
-		after, text := clock.Later(confirmed, was.teller.namedAt), " has left"
 		switch {
-		case isNew && strings.HasPrefix(was.run, wire.PrimaryRun(p.name, "")) && confirmed.Over(p.report.started()):
+		case isNew && isSame && was.teller == nil:
+			text = " has answered for the first time"
+		case isNew && isSame && confirmed.Over(p.report.started()):
 			after, text = clock.Later(confirmed, p.report.sent.Add(-p.report.id.AtMost)), " has restarted"
 		case isNew:
 			change.IsReplaced, text = true, " has failed over to "+p.addr
@@ -294,10 +300,10 @@ func (t *topology) changeSince(former *topology, began clock.Instant) wire.Chang
 			change.IsReplaced = true
 		}
 		change.After = clock.Earlier(change.After, after)
-		texts = append(texts, was.teller.addr+text)
+		texts = append(texts, cmp.Or(was.teller, was.member).addr+text)
 	}
 	for _, p := range t.primaries {
-		if !successors[p] && !former.has(func(was *primary) bool { return was.run == p.run }) {
+		if !successors[p] && !former.hasRun(p.run) {
 			change.IsReplaced = true
 			texts = append(texts, p.addr+" has joined")
 		}

@@ -37,8 +37,9 @@ func newRig(t *testing.T) *rig {
 	}, settings)
 	client := handshake.NewSubscriber(settings)
 	r.Listener = &Listener{
-		Node: n, Client: client, Ctx: handshake.Subscribing(t.Context()), Channel: "redlock/test",
-		Wake: func(string) { r.woken.Add(1) }, Missed: func() { r.missed.Add(1) }, Polls: func(error) { r.polls.Add(1) },
+		Node: n, Options: n.Options, Ctx: handshake.Subscribing(t.Context()), Channel: "redlock/test",
+		Client: func(string) (Subscriber, error) { return client, nil },
+		Wake:   func(string) { r.woken.Add(1) }, Missed: func() { r.missed.Add(1) }, Polls: func(error) { r.polls.Add(1) },
 	}
 	spawn(n.Run)
 	t.Cleanup(func() {
