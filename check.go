@@ -30,7 +30,6 @@ import (
 //   - It notices that any other server refuses writes, for example because it is full, only after locks have failed there.
 //   - It needs the right to PTTL on redlock-greeting* to notice that a Cluster is down, and that to CLUSTER SLOTS to notice
 //     that a plain address belongs to a Cluster. Without these rights, it may notice only after locks have failed.
-//   - It does not notice that a Ring or a wrapped client leads to only one server of a Cluster.
 //   - It can take 10 s to notice that a primary has become a replica, or that a hook of the client refuses all commands.
 //
 // After a node has recovered, Ping can repeat the node's error for a few seconds, until the Locker has tested the node again.

@@ -47,8 +47,8 @@ func init() {
 	}
 }
 
-// adjustForAdapter changes the settings in which a Locker of the adapter differs from others. Such a Locker also sends all
-// commands through its clients, and names no options in its advice.
+// adjustForAdapter changes the settings in which a Locker of the adapter differs from others. Such a Locker also sends its
+// commands through its clients, except in a Cluster, and names no options in its advice.
 func adjustForAdapter(nodes *nodeset.Config, advisers *contend.Advisers) {
 	nodes.UrgentTimeout = nodes.Timeout
 	nodes.Patient = nodes.Quorum == 1

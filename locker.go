@@ -48,8 +48,7 @@ type Locker struct {
 // The last two forms name a Sentinel set and a Cluster, each as one node; with TLS they begin with rediss+.
 // Apart from the scheme they are those of redis.ParseFailoverURL and ParseClusterURL. So a user and password
 // before the host are the Sentinels' own, and the parameters have those of the primary. The Locker asks
-// the Sentinels for the primary, and has its own connection there too. For a Cluster it makes a client,
-// and uses it as described for New.
+// the Sentinels for the primary, and has its own connection there too. In a Cluster, it has one to each primary.
 //
 // WithTLS sets client certificates and roots. Open does not wait for connections. A node that is down
 // is retried in the background and is not an error, so call [Locker.Ping] to test the connection.
@@ -86,12 +85,15 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 // reaches. If the Locker's own connection leads to another server, it sends its commands through the client instead.
 // So if a DialHook leads elsewhere than the address, use the client once before the first lock.
 //
-// Other clients hide their connections: those for Sentinel and Cluster, a Ring, and a wrapped client, which is any
+// A ClusterClient, or a type that embeds one, shows how to reach each primary, and the Locker makes its own connections too. If
+// the client has hooks, each acquire asks through it whether they [rename keys].
+//
+// Other clients hide their connections: a failover client, a Ring, and a wrapped client, which is any other
 // type of your own that embeds a client. The Locker sends pipelines through them, which is slower and takes connections
 // from their pool. Their hooks must not name keys by a value in the ctx. First read about their [settings and limits].
 //
 // A dialer's connections must honour deadlines, or a dead one keeps its node down.
-// A panic in a dialer or provider is an error of its node, unless a Ring or ClusterClient runs that code
+// A panic in a dialer or provider is an error of its node, unless a Ring or a ClusterClient with hooks runs that code
 // on a goroutine of its own.
 //
 // New fails if there are no clients or over 99, if an option is invalid, or if two clients are the same or
@@ -99,6 +101,7 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 // which let another server grant a held key. New finds them in a type that embeds them, but not in a named field.
 // Close the Locker before the clients.
 //
+// [rename keys]: https://github.com/redlock-go/redlock/blob/main/docs/sentinel-cluster.md#hooks-of-a-clusterclient
 // [settings and limits]: https://github.com/redlock-go/redlock/blob/main/docs/sentinel-cluster.md#through-a-client
 func New(clients []redis.UniversalClient, opts ...Option) (*Locker, error) {
 	cfg, err := newConfig(opts)

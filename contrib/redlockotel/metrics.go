@@ -125,6 +125,7 @@ func (m *metrics) watch(meter metric.Meter, l *redlock.Locker) (metric.Registrat
 	polling := gauge("redlock.node.polling", "1 if the node cannot wake waiters, so they poll.")
 	unguarded := gauge("redlock.node.unguarded", "1 if the node votes without telling a run_id, as with GuardOff.")
 	noSentinel := gauge("redlock.node.no_sentinel", "1 if no Sentinel names the primary.")
+	primariesDown := gauge("redlock.node.primaries_down", "Primaries of a Cluster that cannot be used now.")
 	restarts, err := meter.Int64ObservableCounter("redlock.node.restarts", metric.WithDescription("Restarts noticed."))
 	errs = append(errs, err)
 	trip, err := meter.Float64ObservableGauge("redlock.node.round_trip",
@@ -154,13 +155,14 @@ func (m *metrics) watch(meter metric.Meter, l *redlock.Locker) (metric.Registrat
 			o.ObserveInt64(polling, oneIf(n.Polling != ""), at)
 			o.ObserveInt64(unguarded, oneIf(n.Unguarded != ""), at)
 			o.ObserveInt64(noSentinel, oneIf(n.NoSentinel != ""), at)
+			o.ObserveInt64(primariesDown, int64(n.PrimariesDown), at)
 			o.ObserveInt64(queued, int64(n.Queued), at)
 			o.ObserveInt64(debts, int64(n.Debts), at)
 			o.ObserveInt64(restarts, int64(n.Restarts), at)
 			o.ObserveFloat64(trip, n.RoundTrip.Seconds(), at)
 		}
 		return nil
-	}, held, waiting, keyHeld, failing, up, polling, unguarded, noSentinel, queued, debts, restarts, trip)
+	}, held, waiting, keyHeld, failing, up, polling, unguarded, noSentinel, primariesDown, queued, debts, restarts, trip)
 }
 
 func oneIf(condition bool) int64 {

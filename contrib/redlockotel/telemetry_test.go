@@ -325,6 +325,26 @@ func TestGaugesShowWhatWouldGoUnnoticed(t *testing.T) {
 	}
 }
 
+func TestAClustersPrimariesThatAreDownAreCounted(t *testing.T) {
+	dead := miniredis.RunT(t)
+	slots := []redis.ClusterSlot{
+		{End: 99, Nodes: []redis.ClusterNode{{Addr: miniredis.RunT(t).Addr()}}},
+		{Start: 100, End: 16383, Nodes: []redis.ClusterNode{{Addr: dead.Addr()}}},
+	}
+	dead.Close()
+	client := redis.NewClusterClient(&redis.ClusterOptions{
+		ClusterSlots: func(context.Context) ([]redis.ClusterSlot, error) { return slots, nil },
+	})
+	t.Cleanup(func() { _ = client.Close() })
+	l, err := redlock.New([]redis.UniversalClient{client}, redlock.WithRestartGuard(redlock.GuardOff), redlock.WithNodeTimeout(time.Minute))
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = l.Close() })
+	b := newLab(t)
+	require.NoError(t, b.Watch(l))
+	require.Eventually(t, func() bool { return b.sum(t, "redlock.node.primaries_down") == 1 }, time.Minute, time.Millisecond)
+	require.EqualValues(t, 1, b.sum(t, "redlock.node.up"))
+}
+
 func TestEachStartOfAScheduledJobIsCountedOnceByItsOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newLab(t)

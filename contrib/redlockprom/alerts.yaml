@@ -81,6 +81,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot use the node {{ or $labels.exported_node $labels.node }}."
+      - alert: RedlockPrimaryDown
+        expr: redlock_node_primaries_down > 0 and redlock_node_up == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use {{ $value }} primaries of its Cluster, so their keys get no lock. Its log names them."
       # A node in a crash loop is up too often for RedlockNodeDown. A Cluster counts each change of a primary as a restart,
       # so raise `for` if your rolling restarts change two primaries a minute for more than three minutes.
       - alert: RedlockNodeCrashLooping

@@ -147,6 +147,19 @@ tests:
         expr: count by (alertname) (ALERTS{alertname=~".*Quorum"})
         exp_samples: [{labels: '{alertname="RedlockNoQuorum"}', value: 1}]
 
+  - name: a Cluster lacks a primary during a failover, and later for good
+    interval: 30s
+    input_series:
+      - {series: 'redlock_node_up{instance="a",node="n1"}', values: "1x30"}
+      - {series: 'redlock_node_primaries_down{instance="a",node="n1"}', values: "0x4 1x1 0x10 1x12"}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: RedlockPrimaryDown}
+      - eval_time: 13m
+        alertname: RedlockPrimaryDown
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, node: n1}
+            exp_annotations: {summary: "a cannot use 1 primaries of its Cluster, so their keys get no lock. Its log names them."}
+
   - name: a node restarts every 2 s, and another every 30 s, until both are cured at minute 10
     interval: 30s
     input_series:

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	dto "github.com/prometheus/client_model/go"
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -285,6 +286,26 @@ func TestGaugesShowWhatWouldGoUnnoticed(t *testing.T) {
 			assert.Equal(collect, want, raised)
 		}, time.Minute, time.Millisecond)
 	}
+}
+
+func TestAClustersPrimariesThatAreDownAreCounted(t *testing.T) {
+	dead := miniredis.RunT(t)
+	slots := []redis.ClusterSlot{
+		{End: 99, Nodes: []redis.ClusterNode{{Addr: miniredis.RunT(t).Addr()}}},
+		{Start: 100, End: 16383, Nodes: []redis.ClusterNode{{Addr: dead.Addr()}}},
+	}
+	dead.Close()
+	client := redis.NewClusterClient(&redis.ClusterOptions{
+		ClusterSlots: func(context.Context) ([]redis.ClusterSlot, error) { return slots, nil },
+	})
+	t.Cleanup(func() { _ = client.Close() })
+	l, err := redlock.New([]redis.UniversalClient{client}, redlock.WithRestartGuard(redlock.GuardOff), redlock.WithNodeTimeout(time.Minute))
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = l.Close() })
+	c := New()
+	c.Watch(l)
+	require.Eventually(t, func() bool { return sums(t, c)["node_primaries_down node 0"] == 1 }, time.Minute, time.Millisecond)
+	require.InDelta(t, 1, sums(t, c)["node_up node 0"], 0)
 }
 
 func TestAnyAddressMakesAValidLabel(t *testing.T) {

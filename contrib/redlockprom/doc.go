@@ -30,6 +30,7 @@
 //	redlock_node_polling{node}                     1 if the node cannot wake waiters, so they poll
 //	redlock_node_unguarded{node}                   1 if it votes without telling a run_id, as with GuardOff
 //	redlock_node_no_sentinel{node}                 1 if no Sentinel of its URL names the primary
+//	redlock_node_primaries_down{node}              primaries of a Cluster that are not up; the log names them
 //	redlock_node_round_trip_seconds{node}
 //	redlock_node_queued{node}, redlock_node_debts{node}
 //

@@ -34,6 +34,7 @@ var (
 		node("polling", "1 if the node cannot wake waiters, so they poll.", gauge, isPolling),
 		node("unguarded", "1 if the node votes without telling a run_id, as with GuardOff.", gauge, isUnguarded),
 		node("no_sentinel", "1 if no Sentinel names the primary.", gauge, hasNoSentinel),
+		node("primaries_down", "Primaries of a Cluster that cannot be used now.", gauge, primariesDown),
 	}
 )
 
@@ -41,6 +42,8 @@ func roundTrip(s redlock.NodeStats) float64 { return s.RoundTrip.Seconds() }
 func queued(s redlock.NodeStats) float64    { return float64(s.Queued) }
 func debts(s redlock.NodeStats) float64     { return float64(s.Debts) }
 func restarts(s redlock.NodeStats) float64  { return float64(s.Restarts) }
+
+func primariesDown(s redlock.NodeStats) float64 { return float64(s.PrimariesDown) }
 
 func isUp(s redlock.NodeStats) float64          { return oneIf(s.Up) }
 func isPolling(s redlock.NodeStats) float64     { return oneIf(s.Polling != "") }

@@ -85,7 +85,8 @@
 //     share a pipeline, whose ctx then has the values of none of them. So if a hook names keys by a value in the
 //     ctx, every Lock fails: put that value into the name. If a hook refuses a key, other keys are not affected,
 //     except that with your own value, an Unlock in the same pipeline may fail if the hook panics or blocks.
-//     The manual has the [limits of hooks].
+//     The manual has the [limits of hooks]. A Cluster's locks use their own connections, and its hooks see only
+//     [one question for each Lock].
 //   - Pooled contexts: hooks may read the values of a ctx after the call has returned. So pass the request's own
 //     context, and not a *gin.Context or a *fasthttp.RequestCtx, which the framework reuses.
 //   - Pipes: no lock is granted over a net.Pipe, which has no buffer, as with the Dial of miniredis. In
@@ -108,5 +109,6 @@
 // [benchmark]: https://github.com/redlock-go/redlock/blob/main/docs/benchmark.md#through-your-own-client
 // [all commands]: https://github.com/redlock-go/redlock/blob/main/docs/nodes.md#narrower-rights
 // [limits of hooks]: https://github.com/redlock-go/redlock/blob/main/docs/sentinel-cluster.md#through-a-client
+// [one question for each Lock]: https://github.com/redlock-go/redlock/blob/main/docs/sentinel-cluster.md#hooks-of-a-clusterclient
 // [bring the key back]: https://github.com/redlock-go/redlock/blob/main/docs/limits.md#passing-locks-on
 package redsync

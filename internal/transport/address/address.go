@@ -30,13 +30,11 @@ import (
 )
 
 // DefaultNodeTimeout is the default of redlock.WithNodeTimeout. Linux repeats a lost packet after about 205 ms, and the
-// rest leaves time for the answer, also through a Cluster.
+// rest leaves time for the answer.
 //
-// A node timeout should be at least ten round trips, for three reasons. A first contact must end within five timeouts, and
-// with TLS and a password it takes about 5 round trips to a server, 10 through Sentinels, and up to 23 through a Cluster or
-// a failover client. So with TLS and the default, a Cluster's URL fails first calls from a round trip of 80 ms. Callers that
-// have split the votes need three round trips to choose a winner, and have one timeout for that. And with the default, a
-// Cluster fails calls and loses held locks if its answers take 100 ms, or 75 ms behind a tunnel or sidecar.
+// A node timeout should be at least ten round trips, for two reasons. A first contact must end within five timeouts, and
+// with TLS and a password it takes about 5 round trips to a server, 10 through Sentinels or to a Cluster, and up to 23 through
+// a failover client. And callers that have split the votes need three round trips to choose a winner, and have one timeout for that.
 const DefaultNodeTimeout = 300 * time.Millisecond
 
 // Parse returns nodes with client options for locks. It reads host:port as redis://host:port, unless

@@ -76,6 +76,9 @@ type Owner interface {
 // Keyed is what the Owner of a call for [AnyKey] must be, so that a Cluster can route the call before it has the command.
 type Keyed interface{ FirstKey() string }
 
+// StandIn is an Owner whose call sends the command of another call. It must be answered even if that has been dropped.
+type StandIn interface{ Origin() *Call }
+
 // Caller is an Owner that acts for one call of the application.
 type Caller interface {
 	// Context returns the ctx of that call, or nil. Only its values are used.

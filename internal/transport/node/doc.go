@@ -2,8 +2,8 @@
 //
 // [Open] makes a node with a socket of its own. Writing and reading do not wait for each other, so a call costs one round trip
 // however many others are under way. [Over] makes a node over a client that hides its connections. A bridge then replaces the
-// socket, and gives each batch to the client as a pipeline; the primaries of a Cluster count as one server. [Beside] is Open for a
-// client that shows its settings, and follows that client to other servers.
+// socket, and gives each batch to the client as a pipeline. [Beside] is Open for a
+// client that shows its settings, and follows that client to other servers. With a [Router], a node is a member of a Cluster.
 //
 // With Open, go-redis only logs in, because it would repeat a SET NX, which then meets its own key and looks like a
 // refusal. Renewals and releases go before acquires, so that overload costs no held lock. Releases are merged into one
@@ -40,7 +40,7 @@
 //	the worker dials                                                without that rule
 //	beside a connection that has been silent for 75 ms              a connection that a middlebox has forgotten fails a call
 //	not for 2 s after such a dial in vain, or if the node is slow   a slow node gets 26 dials a second instead of under 5
-//	for a Cluster, a second time before that pause of 2 s           the long greeting loses a packet too, and all shards' calls fail
+//	for a member, a second time before that pause of 2 s            at 1 % loss, 2.7 % of a crowd's calls fail
 //	if watched, after 50 ms of silence, and then every 250 ms       a busy holder restores its keys after more than 2 s
 //	that early only if watched                                      a shard's pauses of 250 ms fail three times as many calls
 //	after a longer silence if large debts or restores time out      a narrow link costs 46 connections in 15 s instead of 5
@@ -85,7 +85,7 @@
 //	beside       a dial or pipeline that begins while the connection, or another pipeline, still awaits a reply
 //	overdue      a call has had no answer for a node timeout, so the node refuses further acquires
 //	late         an answer that took a node timeout, which makes the node slow; a command that arrives after its call has failed,
-//	             or the Debt for it (to disarm a connection is to stop such commands); in overlap.go, a pipeline after two round trips
+//	             or the Debt for it (to disarm a connection is to stop such commands)
 //	Known        said of a reply once Hooks.Met has accepted its server; a bridge checks that in each batch that does not only delete
 //	unfit        Hooks.Met has found that the server cannot vote
 //	refusing     the server answers every acquire and renewal with an error, as when it is full
@@ -105,5 +105,5 @@
 //
 // The rest can wait. loan.go lets a lone caller write and read for itself, and rewrite.go sends a command again in another form.
 // bridge.go and overlap.go send pipelines, lane.go and suspects.go are about the client's hooks, track.go follows a client or a
-// host name to another server, and ping.go serves Ping.
+// host name to another server, member.go serves a Cluster, and ping.go serves Ping.
 package node

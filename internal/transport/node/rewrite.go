@@ -43,7 +43,7 @@ func (c *conn) rewrite() {
 	}
 	wanted := requests[:0]
 	for _, r := range requests {
-		if r.call.IsDropped() {
+		if standIn, ok := r.call.Owner.(StandIn); r.call.IsDropped() || ok && standIn.Origin().IsDropped() {
 			r.call.Reject(errDropped)
 		} else {
 			c.out.loadFor(r.cmd.Args)

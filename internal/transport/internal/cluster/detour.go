@@ -45,6 +45,9 @@ func (d *detour) args() []any {
 	return wire.ReleaseArgs(d.cluster.Release, []wire.Release{d.cmd.Release})
 }
 
+// Origin returns the call whose command this is.
+func (d *detour) Origin() *node.Call { return d.origin }
+
 // FirstKey returns the first key of the command.
 func (d *detour) FirstKey() string { return wire.FirstKey(d.args()) }
 
