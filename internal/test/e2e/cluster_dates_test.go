@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"errors"
 	"strings"
 	"sync/atomic"
@@ -12,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/test/hook"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -22,7 +20,7 @@ import (
 
 func openCluster(t *testing.T, cluster *redistest.Cluster, opts ...redlock.Option) *redlock.Locker {
 	t.Helper()
-	l, err := redlock.Open([]string{cluster.URL()}, append(opts, patient)...)
+	l, err := redlock.Open([]string{cluster.URL()}, append([]redlock.Option{patient}, opts...)...)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	require.NoError(t, take(t, l, unused("opened")).Release(t.Context()))
@@ -79,6 +77,7 @@ func TestClusterGrantsEveryKindOfLockThroughoutARollingRestart(t *testing.T) {
 		openCluster(t, cluster),
 		deployment{clusterClients(cluster)["ClusterClient"]}.open(t, redlock.WithFencing()),
 		deployment{clusterClients(cluster)["ReadOnly"]}.open(t, redlock.WithRestartGuard(redlock.GuardStrict)),
+		deployment{clusterClients(cluster)["wrapper"]}.open(t),
 	}
 	for _, i := range long.Size([]int{0, 0}, []int{0, 0, 1, 2}) {
 		// A new Locker has not seen the earlier failovers, so its guard would wait until each primary has run for a TTL.
@@ -93,16 +92,6 @@ func TestClusterGrantsEveryKindOfLockThroughoutARollingRestart(t *testing.T) {
 		cluster.RestartReplica(i)
 	}
 }
-
-// prefixHook puts "app:" before all keys, which takes them to other slots.
-var prefixHook = hook.Pipeline(func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
-	for _, cmd := range cmds {
-		for i, key := range wire.KeysOf(cmd.Args()) {
-			cmd.Args()[wire.FirstKeyIndex(cmd.Args())+i] = "app:" + key
-		}
-	}
-	return next(ctx, cmds)
-})
 
 func TestClusterPausesTheSlotsOfARestartedPrimaryUnderAnyNameAndWhereverTheyMove(t *testing.T) {
 	long.Test(t)

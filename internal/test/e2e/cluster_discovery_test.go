@@ -3,8 +3,6 @@ package e2e
 import (
 	"context"
 	"io"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,14 +13,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/test/hook"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
-	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // stuckReload is a hook for a cluster client's servers. It holds up the client's next reloads of its map of slots,
-// as a dead address does.
+// as a dead address does. A client with hooks is asked for the name of each lock, so its map still matters.
 type stuckReload struct {
 	next  atomic.Int32 // how many
 	fails atomic.Bool  // all reloads fail at once
@@ -117,43 +113,18 @@ func TestClusterIsFollowedWhenASlotHasLeftAPrimaryThatIsGone(t *testing.T) {
 		_, err := late.TryAcquire(t.Context(), tag, ampleTTL)
 		return err
 	}
-	for range 2 { // by then the key is in a lane, and the node counts as healthy
+	for range 2 { // the client is asked beside the first acquire, and before the second
 		require.ErrorIs(t, acquire(), redlock.ErrNoQuorum)
 	}
 	hook.fails.Store(false)
 	awaitQuorum(t, acquire)
 }
 
-// earlyReplica is a hook for a cluster client's servers. In replies to INFO, it sets a replica's clock forward by a minute.
-//
-// The proof that a failover has lost nothing counts the time between two replies as a lead of the successor's clock, and
-// allows 100 ms. A redirection and its back-off take longer than that on a busy machine.
-var earlyReplica = hook.Pipeline(func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
-	type reply interface {
-		Text() (string, error)
-		SetVal(any)
-	}
-	err := next(ctx, cmds)
-	for _, cmd := range cmds {
-		if r, ok := cmd.(reply); ok && cmd.Name() == "info" {
-			if info, _ := r.Text(); wire.RoleOf(info) == wire.Replica {
-				later := strconv.FormatInt(time.Now().Add(time.Minute).UnixMicro(), 10)
-				r.SetVal(strings.Replace(info, "_usec:"+wire.InfoField(info, "server_time_usec"), "_usec:"+later, 1))
-			}
-		}
-	}
-	return err
-})
-
 func TestClusterIsFollowedThroughARedirectionIfItsClientCannotReload(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.OneShardClusterForTest(t)
 	node, hook := withStuckReloads(t, cluster, "ClusterClient")
-	l := deployment{func() redis.UniversalClient {
-		client := node().(*redis.ClusterClient)
-		client.OnNewNode(func(server *redis.Client) { server.AddHook(earlyReplica) })
-		return client
-	}}.open(t)
+	l := deployment{node}.open(t, redlock.WithRestartGuard(redlock.GuardBrief)) // a busy machine may fail to prove the failover
 	hook.next.Store(1_000_000)
 	cluster.FailOver(0)
 	awaitGrant(t, l, "free", ampleTTL)
@@ -165,7 +136,7 @@ func TestClusterIsFollowedWhenARemovedPrimaryStaysUpAndKnowsNoSlots(t *testing.T
 	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	tag := tagOn(cluster, 0)
-	var isRemoved atomic.Bool // until the client reloads
+	var isRemoved atomic.Bool // until the Locker asks for the map
 	relay := redistest.RelayForTest(t, func(command []string) (v redistest.Verdict) {
 		if command[0] == "cluster" {
 			isRemoved.Store(false)
@@ -178,11 +149,6 @@ func TestClusterIsFollowedWhenARemovedPrimaryStaysUpAndKnowsNoSlots(t *testing.T
 	isRemoved.Store(true)
 	awaitGrant(t, l, tag, ampleTTL)
 }
-
-// withoutDBSize is a wrapper that forbids that command.
-type withoutDBSize struct{ redis.UniversalClient }
-
-func (withoutDBSize) DBSize(context.Context) *redis.IntCmd { return redis.NewIntResult(0, io.EOF) }
 
 func TestClusterGrantsTheFirstLockAlthoughAPrimaryAndTheFirstQuestionsHang(t *testing.T) {
 	long.Test(t)
@@ -210,6 +176,19 @@ func TestClusterGrantsTheFirstLockAlthoughAPrimaryAndTheFirstQuestionsHang(t *te
 		})
 	}
 	group.Wait()
+}
+
+func TestClusterGrantsTheFirstLockAlthoughTheFirstAddressIsStopped(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	cluster := redistest.ClusterForTest(t)
+	tag := tagOn(cluster, 1)
+	cluster.Primary(0).PauseForTest(t)
+	client := clusterClients(cluster)["ClusterClient"].connect(t)
+	for _, l := range []*redlock.Locker{openURLs(t, []string{cluster.URL()}), overClients(t, []redis.UniversalClient{client})} {
+		take(t, l, unused(tag))
+	}
+	require.NoError(t, cluster.Primary(0).Resume()) // so that Close need not wait
 }
 
 // stuckPipelines holds up all pipelines for one server. Unlike with a server that hangs, chance does not decide how

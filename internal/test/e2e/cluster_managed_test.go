@@ -60,10 +60,10 @@ func TestClusterThatForbidsINFOInScriptsIsGuardedThroughItsClient(t *testing.T) 
 	long.Test(t)
 	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
-	node := relayedCluster(cluster, "ClusterClient", redistest.RelayForTest(t, forbidsInfoInScripts))
+	relay := redistest.RelayForTest(t, forbidsInfoInScripts)
 	var lockers [redistest.Primaries]*redlock.Locker
 	for i := range lockers {
-		lockers[i] = deployment{node}.open(t)
+		lockers[i] = deployment{relayedCluster(cluster, clusterKinds[i%len(clusterKinds)], relay)}.open(t)
 		require.Empty(t, lockers[i].Stats().Nodes[0].Unguarded)
 	}
 	excludesRenewsAndReleases(t, lockers[0], lockers[1], unused("key"))
@@ -118,29 +118,22 @@ func TestClusterThatHidesItsPrimariesHasNoVoteUntilItTells(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
-	for kind, rule := range map[string]func([]string) redistest.Verdict{
-		"wrapper": forbidsInfoInScripts,
-		"ClusterClient": func(command []string) (v redistest.Verdict) {
-			if command[0] == "info" {
-				v.Error = "ERR unsupported section"
-			}
-			return v
-		},
-	} {
+	for _, kind := range clusterKinds {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			var allowed atomic.Bool
-			relay := redistest.RelayForTest(t, func(command []string) redistest.Verdict {
-				if allowed.Load() {
-					return redistest.Verdict{}
+			relay := redistest.RelayForTest(t, func(command []string) (v redistest.Verdict) {
+				if command[0] == "info" && !allowed.Load() {
+					v.Error = "ERR unsupported section"
 				}
-				return rule(command)
+				return v
 			})
 			d := deployment{relayedCluster(cluster, kind, relay)}
 			l := overClients(t, []redis.UniversalClient{d[0].connect(t)})
 			_, err := l.TryAcquire(t.Context(), unused("key"), time.Minute)
 			require.ErrorIs(t, err, redlock.ErrNoQuorum)
-			require.ErrorContains(t, err, "the cluster refuses INFO")
+			require.ErrorContains(t, err, "ERR unsupported section")
+			require.ErrorContains(t, err, "GuardOff")
 			report, err := l.Check(t.Context())
 			require.NoError(t, err)
 			require.True(t, slices.ContainsFunc(report.Findings, func(f check.Finding) bool {

@@ -47,13 +47,15 @@ func TestAClustersReturnedPrimaryGetsCommandsWhileItsPeersStillCallItFailed(t *t
 	t.Run("URL", func(t *testing.T) {
 		requireGrants(t, func() *redlock.Locker { return openURLs(t, []string{"redis+cluster://" + peer.Addr()}, off) })
 	})
-	t.Run("a ClusterClient whose user may not call CLUSTER SHARDS", func(t *testing.T) {
+	node := newClient(func() redis.UniversalClient {
+		return redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{peer.Addr()}})
+	})
+	t.Run("ClusterClient", func(t *testing.T) {
+		requireGrants(t, func() *redlock.Locker { return overClients(t, []redis.UniversalClient{node.connect(t)}, off) })
+	})
+	t.Run("a wrapper whose user may not call CLUSTER SHARDS", func(t *testing.T) {
 		needs(t, peer, 7, 0, "CLUSTER SHARDS")
 		plainly(t, cluster.Servers(), "acl", "setuser", "default", "-cluster|shards")
-		requireGrants(t, func() *redlock.Locker {
-			client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{peer.Addr()}})
-			t.Cleanup(func() { _ = client.Close() })
-			return overClients(t, []redis.UniversalClient{client}, off)
-		})
+		requireGrants(t, func() *redlock.Locker { return overClients(t, []redis.UniversalClient{wrapper{node.connect(t)}}, off) })
 	})
 }

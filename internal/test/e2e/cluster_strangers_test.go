@@ -60,7 +60,7 @@ func TestClusterIsLeftForAnotherOnlyIfItsURLLeadsThere(t *testing.T) {
 	awaitQuorum(t, func() error {
 		_, err := l.TryAcquire(t.Context(), unused(last), ampleTTL)
 		require.Error(t, err, "a stranger has voted")
-		if strings.Contains(err.Error(), "the primary of slot") && strings.Contains(err.Error(), "does not belong") {
+		if strings.Contains(err.Error(), "primary "+ours.Primary(2).Addr()) && strings.Contains(err.Error(), "does not belong") {
 			return nil
 		}
 		return errors.Join(redlock.ErrNoQuorum, err)

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -117,14 +118,6 @@ func forEachPrimary(t *testing.T, failover bool, happen func(cluster *redistest.
 	}
 }
 
-func TestClusterPausesAShardAfterAPlannedFailoverBehindAWrapper(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	cluster := redistest.ReplicatedClusterForTest(t)
-	failover := upset{happen: func() { cluster.FailOver(2) }, failover: true, hit: tagOn(cluster, 2), spared: tagOn(cluster, 0)}
-	isGuardedAgainst(t, failover, map[string]newClient{"wrapper": clusterClients(cluster)["wrapper"]})
-}
-
 func TestClusterPausesTheShardOfAnyPrimaryThatCrashes(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -149,23 +142,24 @@ func TestClusterServesTheKeysOfOtherPrimariesWhileOneIsDown(t *testing.T) {
 		l := deployment{kinds[name]}.open(t)
 		held[l] = take(t, l, unused(alive))
 	}
+	primary := cluster.Primary(0)
 	cluster.Crash(0)
 	for l, k := range held {
-		awaitOutageOfSlot(t, l, dead)
+		awaitOutageOf(t, l, primary, dead)
 		require.NoError(t, k.Renew(t.Context(), ampleTTL))
 		_, err := l.TryAcquire(t.Context(), unused(alive), ampleTTL)
 		require.NoError(t, err)
 	}
 }
 
-// awaitOutageOfSlot waits until l knows that the primary of a tag is down.
-func awaitOutageOfSlot(t *testing.T, l *redlock.Locker, tag string) {
+// awaitOutageOf waits until l knows that the primary of a tag is down.
+func awaitOutageOf(t *testing.T, l *redlock.Locker, primary *redistest.Server, tag string) {
 	t.Helper()
 	eventually(t, func() bool {
 		_, err := l.TryAcquire(t.Context(), unused(tag), ampleTTL)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		return strings.Contains(err.Error(), "the primary of slot")
-	}, "the error names the slot")
+		return strings.Contains(err.Error(), "primary "+primary.Addr()) && l.Stats().Nodes[0].PrimariesDown == 1
+	}, "the error names the primary")
 }
 
 // A dead primary redirects no one, and the client here never reloads its map of slots by the clock.
@@ -188,13 +182,13 @@ func TestClusterIsFollowedToTheSuccessorOfAPrimaryThatHasBeenDownForAWhile(t *te
 				options.PoolSize = 1 // the client stops dialing after so many failures, and may reload until then
 				return redis.NewClusterClient(options)
 			}
-			wrapped := func() redis.UniversalClient { return withoutDBSize{plain()} }
+			wrapped := func() redis.UniversalClient { return wrapper{plain()} }
 			brief := redlock.WithRestartGuard(redlock.GuardBrief)
 			lockers := []*redlock.Locker{deployment{plain}.open(t, brief), deployment{wrapped}.open(t, brief)}
-			tag := tagOn(cluster, 0)
+			primary, tag := cluster.Primary(0), tagOn(cluster, 0)
 			fail(cluster, 0)
 			for _, l := range lockers {
-				awaitOutageOfSlot(t, l, tag)
+				awaitOutageOf(t, l, primary, tag)
 			}
 			cluster.Promote(0)
 			for _, l := range lockers {
@@ -262,14 +256,17 @@ func TestClusterAdmitsReadersAfterASecondForEachCrashedWriter(t *testing.T) {
 	node, admins := clusterClients(cluster)["ClusterClient"], newMeter(t, cluster.Servers())
 	l := deployment{node}.open(t)
 	take(t, l, "schema", redlock.Shared())
-	var clients []redis.UniversalClient
-	for range writers {
-		client := node()
-		clients = append(clients, client)
-		startWaiter(t, deployment{func() redis.UniversalClient { return client }}.open, admins, "schema")
+	lines := make(map[string]*redistest.Proxy)
+	for _, s := range cluster.Servers() {
+		lines[s.Addr()] = redistest.ProxyForTest(t, s.Addr())
 	}
-	for _, client := range clients {
-		require.NoError(t, client.Close()) // so that its Locker cannot leave the list
+	writer := dialing(cluster, func(_ context.Context, addr string) string { return lines[addr].Addr() })
+	for range writers {
+		startWaiter(t, deployment{writer}.open, admins, "schema")
+	}
+	for _, line := range lines { // so that the writers cannot leave the list
+		line.Refuse()
+		line.Reset()
 	}
 	watch := startWatch()
 	_, err := l.Acquire(t.Context(), "schema", ampleTTL, redlock.Shared(), redlock.Wait(soon))

@@ -97,6 +97,22 @@ func TestSentinelSetGrantsNothingOnTheFormerPrimaryOnceTheClientHasMoved(t *test
 	group.Wait()
 }
 
+// The application sends nothing through the client, and the former primary neither redirects nor hangs up.
+func TestSentinelSetIsFollowedThroughAnIdleFailoverClusterClient(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	set := redistest.SentinelSetForTest(t)
+	l := deployment{sentinelClients(t, set)["FailoverClusterClient"]}.open(t, redlock.WithRestartGuard(redlock.GuardBrief))
+	former := plainClient(t, set.Primary())
+	set.FailOver()
+	primary := plainClient(t, set.Primary())
+	eventually(t, func() bool {
+		k, err := l.TryAcquire(t.Context(), unused("key"), ampleTTL)
+		return err == nil && primary.Get(t.Context(), k.Key()).Val() == k.Token()
+	}, "locks move to the new primary")
+	require.Zero(t, former.Exists(t.Context(), take(t, l, unused("key")).Key()).Val())
+}
+
 // awaitMove waits until client writes to primary. Until then, a Locker cannot know of a planned failover.
 func awaitMove(t *testing.T, client redis.UniversalClient, primary *redis.Client) {
 	t.Helper()

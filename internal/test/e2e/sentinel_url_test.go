@@ -263,7 +263,7 @@ func TestUsualMistakesWithSentinelAndClusterURLsAreNamedWithTheirRemedy(t *testi
 		url(set.Primary().Addr(), "locks"):              "is not a Sentinel: .*26379",
 		"rediss" + url(open.Addr(), "locks")[5:]:        `does not speak TLS, use redis\+sentinel://`,
 		"redis+cluster://" + set.Primary().Addr():       "is not a Cluster: remove .cluster from its URL",
-		"redis+cluster://:hidden@" + open.Addr() + "/0": `is not a Cluster: if it is a Sentinel, write \+sentinel`,
+		"redis+cluster://:hidden@" + open.Addr() + "/0": `is a Sentinel: write redis\+sentinel://`,
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
@@ -286,5 +286,19 @@ func TestClusterURLWithTLSSuspectsASilentServerOfLackingIt(t *testing.T) {
 	l := openURLs(t, []string{"rediss+cluster://" + redistest.ForTest(t, 1)[0].Addr()}, usual)
 	eventually(t, func() bool { return !l.Stats().Nodes[0].Up })
 	require.ErrorContains(t, l.Stats().Nodes[0].Err, "does not speak TLS, use redis+cluster://")
-	require.ErrorContains(t, l.Stats().Nodes[0].Err, "CLUSTER SLOTS must be reachable", "an announced address is just as silent")
+}
+
+// Only the address in the URL leads to the Cluster, as with one mapped port of a container.
+func TestClusterURLNamesAnAnnouncedAddressThatIsSilent(t *testing.T) {
+	t.Parallel()
+	primary := redistest.ShardedClusterForTest(t, 1).Primary(0)
+	mapped, silent := redistest.ProxyForTest(t, primary.Addr()), redistest.ProxyForTest(t, primary.Addr())
+	needs(t, primary, 7, 0, "a way to announce another port at once")
+	silent.Hang()
+	_, port, _ := strings.Cut(silent.Addr(), ":")
+	plainly(t, []*redistest.Server{primary}, "config", "set", "cluster-announce-port", port)
+	_, err := openURLs(t, []string{"redis+cluster://" + mapped.Addr()}, usual).TryAcquire(t.Context(), "orders", ampleTTL)
+	require.ErrorIs(t, err, redlock.ErrNoQuorum)
+	require.ErrorContains(t, err, silent.Addr())
+	require.ErrorContains(t, err, "CLUSTER SLOTS must be reachable")
 }

@@ -3,12 +3,10 @@ package e2e
 import (
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -56,29 +54,6 @@ func TestUndocumentedAFailoverClientHasAFixedAddress(t *testing.T) {
 	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "locks", SentinelAddrs: []string{"127.0.0.1:1"}})
 	require.Equal(t, "FailoverClient", client.Options().Addr)
 	require.NoError(t, client.Close())
-}
-
-// See reload in package node. A client either heeds the wrong route and is redirected, or notices the failed dial.
-func TestUndocumentedAClusterClientReloadsItsSlotsAfterAMisroutedCallOfADeadPrimary(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	cluster := redistest.ReplicatedClusterForTest(t)
-	dead, alive := cluster.KeyOn(0, "key"), cluster.KeyOn(1, "key")
-	options := cluster.Options()
-	options.ClusterStateReloadInterval = time.Hour
-	client := redis.NewClusterClient(options)
-	defer func() { _ = client.Close() }()
-	former, err := client.MasterForKey(t.Context(), dead)
-	require.NoError(t, err)
-	cluster.Crash(0)
-	cluster.Promote(0)
-	eventually(t, func() bool {
-		cmd := redis.NewCmd(t.Context(), "eval", "return 0", 1, dead, alive)
-		cmd.SetFirstKeyPos(4)
-		_ = pipelined(t, client, &sentOnce{cmd})
-		primary, err := client.MasterForKey(t.Context(), dead)
-		return err == nil && primary != former
-	})
 }
 
 // See refuses in package wire.

@@ -140,6 +140,9 @@ func (c *Cluster) Servers() (servers []*Server) {
 // Primary returns primary i.
 func (c *Cluster) Primary(i int) *Server { return c.shards[i].primary.server }
 
+// Replica returns the replica of primary i, which must have one.
+func (c *Cluster) Replica(i int) *Server { return c.shards[i].replica.server }
+
 // KeyOn returns a key that begins with stem and lies on primary i. Unless stem has braces, so does every key that
 // has the result as its {tag}.
 func (c *Cluster) KeyOn(i int, stem string) string {
