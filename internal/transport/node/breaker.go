@@ -138,7 +138,7 @@ func (w *worker) advised(err error) error {
 		return handshake.Late(err, w.Timeout)
 	case w.Ended() > 0, w.Explain != nil && wire.BlamesNameServer(w.Explain(err)):
 		return err
-	case w.Router != nil:
+	case w.Router != nil, w.OnlyAsks:
 		return handshake.AdviseOnTLS(err, w.settings.TLSConfig != nil, "+cluster")
 	case !w.Opaque():
 		return handshake.AdviseOnTLS(err, w.settings.TLSConfig != nil, "")

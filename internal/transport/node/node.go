@@ -53,7 +53,7 @@ type Options struct {
 	Explain func(err error) error
 
 	Router   Router // nil unless the node is a member of a Cluster
-	OnlyAsks bool   // the node gets only questions, and no script
+	OnlyAsks bool   // the node is a member's spare, and gets no script
 }
 
 // Hooks report events, on the goroutine of the event and without a lock held. Sent and Paid may be nil, and so may Met for a

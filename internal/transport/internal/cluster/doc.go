@@ -21,7 +21,7 @@
 //   - The run of the single server changes when any primary restarts, fails over, joins or leaves. If a second primary is silent
 //     at that time, it may have restarted too, so its holders lose their locks unless it answers within about 2 s.
 //   - Whatever fails, a slot's date (the time since which it has lost no key) is never earlier than package slotdate allows.
-//   - Calls for one key keep their order, unless a server redirects them or they wait for a hook. A call that was dropped is not
+//   - Calls for one key keep their order, unless their slot moves or they wait for a hook. A call that was dropped is not
 //     written after a later one even then, and a command runs at most once.
 //   - A former primary's queued calls and debts go to its successor. Its open calls fail with [node.ErrBroken].
 //

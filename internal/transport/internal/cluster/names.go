@@ -265,7 +265,7 @@ func (c *Cluster) checkRun(run string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range c.members {
-		if told, _ := m.known(); told.run == run {
+		if told, _ := m.known(); told.run == run || told.isSet && told.run == "" { // a proxy may refuse INFO only outside scripts
 			return nil
 		}
 	}

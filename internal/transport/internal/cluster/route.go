@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -221,6 +222,9 @@ func (c *Cluster) Ping(try int, heed func(err error)) {
 // Blame names the primary of a key in err, if that is a timeout, a broken connection or a server's reply.
 func (c *Cluster) Blame(key string, err error) error {
 	isOfServer := errors.Is(err, wire.ErrNoAnswer) || errors.Is(err, wire.ErrTimedOut) || errors.Is(err, node.ErrBroken) || wire.IsReply(err)
+	if errors.Is(err, wire.ErrNoAnswer) && c.InClient() {
+		err = fmt.Errorf("%w, from it or through the client, which is asked for the key's name because it has hooks", err)
+	}
 	if t := c.topology.Load(); t != nil && isOfServer {
 		return c.ownerOf(t, key).blame(err)
 	}
