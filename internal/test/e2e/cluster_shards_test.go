@@ -58,7 +58,7 @@ func TestClusterDelaysNoCallForAnotherShardWhileOneIsStopped(t *testing.T) {
 				watch := startWatch()
 				k, err := l.TryAcquire(t.Context(), unused(healthy), ampleTTL)
 				assert.NoError(t, errors.Join(err, k.Renew(t.Context(), ampleTTL), k.Release(t.Context())), way)
-				assert.Less(t, watch.took(), nodeTimeout/4, way)
+				assert.Less(t, watch.took(), time.Second, way)
 			}
 		})
 	}
@@ -153,15 +153,22 @@ func TestClusterKeepsLocksThroughAPlannedFailoverIfConnectingIsSlow(t *testing.T
 		return addr
 	})
 	var holders []*witness
-	for range 3 {
-		holders = append(holders, &witness{replicated: take(t, deployment{node}.open(t), unused("held"))})
+	for _, timeout := range []redlock.Option{usual, usual, usual, patient} {
+		l, w := overClients(t, []redis.UniversalClient{node.connect(t)}, timeout), new(witness)
+		awaitQuorum(t, func() (err error) {
+			w.replicated, err = l.TryAcquire(t.Context(), unused("held"), ampleTTL)
+			return err
+		})
+		holders = append(holders, w)
 	}
 	isSlow.Store(true)
 	watch := startWatch()
 	cluster.FailOver(0)
+	var group sync.WaitGroup // all renew at once, so each meets the failover before it has connected
 	for _, w := range holders {
-		w.keepsReplicated(t, watch)
+		group.Go(func() { t.Run("holder", func(t *testing.T) { w.keepsReplicated(t, watch) }) })
 	}
+	group.Wait()
 }
 
 // The other primaries answer the holder all the time, but that says nothing about its key.
