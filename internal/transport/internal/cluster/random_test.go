@@ -48,6 +48,7 @@ func jitterOf(random *rand.Rand) func() time.Duration {
 // submitAmidFaults returns the calls that stand for debts, and for each dropped call, how many commands were written before.
 func (r *rig) submitAmidFaults(random *rand.Rand) (debts map[*call]bool, droppedAt map[*call]int) {
 	debts, droppedAt = make(map[*call]bool), make(map[*call]int)
+	moves := r.countMoves()
 	var acquires []*call
 	for range 600 {
 		time.Sleep(time.Duration(random.Int64N(int64(6 * time.Millisecond))))
@@ -75,11 +76,33 @@ func (r *rig) submitAmidFaults(random *rand.Rand) (debts map[*call]bool, dropped
 			}
 			if kind == 5 {
 				c.Key = node.AnyKey
+			} else {
+				r.with(func() { c.line = fmt.Sprint(block, moves[block]) })
 			}
 			acquires = append(acquires, c.submit())
 		}
 	}
 	return debts, droppedAt
+}
+
+// countMoves counts for each block how often a discovery takes it from a primary that keeps other slots. Only then may calls
+// overtake each other without a redirection. The site's lock guards the result.
+func (r *rig) countMoves() (moves *[blocks]int) {
+	moves, former := new([blocks]int), r.topology.Load()
+	r.with(func() {
+		r.onMet = func(wire.Identity) (bool, error) {
+			t := r.topology.Load()
+			for block := range blocks {
+				was := former.memberOf(slotIn(block))
+				if was != t.memberOf(slotIn(block)) && t.has(func(p *primary) bool { return p.member == was }) {
+					r.with(func() { moves[block]++ })
+				}
+			}
+			former = t
+			return true, nil
+		}
+	})
+	return moves
 }
 
 // disturb causes one fault. An outage ends by itself.
@@ -160,9 +183,9 @@ func (r *rig) judge(debts map[*call]bool, droppedAt map[*call]int) {
 		if c.answers[0].Unsent {
 			require.Zero(t, tr.runs, "%s has run, but its answer says otherwise", name)
 		}
-		if c.Class == node.Acquire && c.Key != node.AnyKey && errorOf(c.answers[0]) == nil && !tr.wasTurnedAway {
-			require.Greater(t, tr.lastWrite, latest[c.Key].lastWrite, "%s has overtaken an earlier call%s", name, latest[c.Key].story)
-			latest[c.Key] = tr
+		if c.line != "" && errorOf(c.answers[0]) == nil && !tr.wasTurnedAway {
+			require.Greater(t, tr.lastWrite, latest[c.line].lastWrite, "%s has overtaken an earlier call%s", name, latest[c.line].story)
+			latest[c.line] = tr
 			grants++
 		}
 	}

@@ -163,6 +163,7 @@ type call struct {
 	cmd       wire.Command
 	token     string
 	submitted time.Time
+	line      string // calls keep their order if they have the same; see [rig.countMoves]
 
 	// The site's lock guards these.
 	takes    int

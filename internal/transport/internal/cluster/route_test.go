@@ -103,7 +103,7 @@ func TestAFormerPrimarysQueuedCallsAndDebtsGoToItsSuccessorInTheirOrder(t *testi
 	}, timeoutOf(5*time.Second))
 }
 
-func TestAQueuedCallFollowsItsSlotAheadOfLaterCalls(t *testing.T) {
+func TestADroppedCallIsNotWrittenAfterALaterOneHasOvertakenItInAMove(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.with(func() {
 			r.a.hangUp()
@@ -113,8 +113,12 @@ func TestAQueuedCallFollowsItsSlotAheadOfLaterCalls(t *testing.T) {
 		time.Sleep(time.Millisecond / 2)
 		first := r.acquire(onA)
 		time.Sleep(time.Second) // a discovery has seen the move
-		r.acquire(onA).succeedsOn(r.b)
-		require.True(t, first.hasRunOn(r.b))
+		first.Drop()
+		r.release(onA).succeedsOn(r.b)
+		r.with(func() { r.promote(r.a2) })
+		r.until(func() bool { return r.knows(r.a2) })
+		time.Sleep(time.Second)
+		require.Empty(t, first.route())
 	}, timeoutOf(5*time.Second))
 }
 
