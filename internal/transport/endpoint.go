@@ -85,7 +85,8 @@ func FromClients(clients []redis.UniversalClient, timeout time.Duration, through
 func endpointOf(name string, client redis.UniversalClient, timeout time.Duration, throughClient bool) Endpoint {
 	if inner := address.ClusterClientIn(client); inner != nil {
 		settings := func(addr string) *redis.Options { return settingsAt(inner, addr, timeout) }
-		return Endpoint{Name: name, cluster: &cluster.Config{Seeds: inner.Options().Addrs, Settings: settings, Client: cluster.NewClient(client, inner)}}
+		cfg := cluster.Config{Seeds: inner.Options().Addrs, Settings: settings, Client: cluster.NewClient(client, inner)}
+		return Endpoint{Name: name, cluster: &cfg}
 	}
 	single, ok := client.(*redis.Client)
 	if throughClient || !ok || single.Options().Addr == opaque.FailoverAddr {

@@ -83,8 +83,9 @@ func (c *conn) probe(args []any) {
 	c.probedAt = n.Clock()
 	q := newQuestion(args, func(a Answer) {
 		c.probing.Store(false)
-		passes := wire.PassesWriteProbe(a.Reply) || n.Router != nil && wire.IsRedirection(a.Reply) // the key has left this member
-		if a.Err == nil && passes && !n.replica.Load() {                                           // a reply comes on the reader, which owns the count
+		hasMoved := n.Router != nil && wire.IsRedirection(a.Reply) // so this member can no longer be tried with that key
+		passes := hasMoved || wire.PassesWriteProbe(a.Reply)
+		if a.Err == nil && passes && !n.replica.Load() { // a reply comes on the reader, which owns the count
 			n.countRefusal(nil)
 		}
 	})

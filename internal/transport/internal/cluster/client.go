@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"reflect"
 	"runtime"
 	"slices"
@@ -148,7 +149,11 @@ func (c *Cluster) listSlots(limit time.Duration) ([]redis.ClusterSlot, error) {
 	if r.err != nil {
 		return nil, &wire.Unreached{Err: wire.Redact(r.err)}
 	}
-	return slices.DeleteFunc(slices.Clone(r.slots), func(s redis.ClusterSlot) bool { return !wire.IsSpan(s) }), nil
+	spans := slices.DeleteFunc(slices.Clone(r.slots), func(s redis.ClusterSlot) bool { return !wire.IsSpan(s) })
+	if slices.ContainsFunc(spans, func(s redis.ClusterSlot) bool { return wire.MayHoldLogin(s.Nodes[0].Addr) }) {
+		return nil, errors.New("the client's ClusterSlots has listed an address that may include a password; list only host:port")
+	}
+	return spans, nil
 }
 
 // hasLeft reports whether the client sends a key to another server than m. A plain server does not redirect after a failover,

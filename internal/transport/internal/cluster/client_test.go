@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/test/hook"
+	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -150,10 +151,76 @@ func TestAClientsOwnListOfSlotsReplacesCLUSTERSLOTS(t *testing.T) {
 		r.acquire(onA).succeedsOn(r.a2)
 		require.True(t, r.knows(r.a2))
 		require.Empty(t, r.written(time.Time{}, "cluster slots"))
-	}, func(r *rig) {
-		r.useClient(redis.ClusterOptions{ClusterSlots: func(context.Context) (slots []redis.ClusterSlot, _ error) {
-			r.with(func() { slots = wire.ReadSlots(r.slots(r.b), r.b.addr) })
-			return slots, nil
+	}, listing(func(r *rig) ([]redis.ClusterSlot, error) { return wire.ReadSlots(r.slots(r.b), r.b.addr), nil }))
+}
+
+// listing makes the rig's client list the slots by a function, which runs under the site's lock.
+func listing(list func(r *rig) ([]redis.ClusterSlot, error)) func(*rig) {
+	return func(r *rig) {
+		r.useClient(redis.ClusterOptions{ClusterSlots: func(context.Context) (slots []redis.ClusterSlot, err error) {
+			r.with(func() { slots, err = list(r) })
+			return slots, err
 		}})
-	})
+	}
+}
+
+func TestAListOfSlotsThatFailsIsNotReplacedByCLUSTERSLOTS(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.with(func() { r.b.isBroken = true })
+		r.RefreshRole()
+		r.until(func() bool { return r.failure.Load() != nil })
+		require.Empty(t, r.written(time.Time{}, "cluster slots"))
+		r.acquire(onA).succeedsOn(r.a)
+	}, listing(func(r *rig) ([]redis.ClusterSlot, error) {
+		if r.b.isBroken {
+			return nil, errors.New("no Sentinel answers")
+		}
+		return wire.ReadSlots(r.slots(r.b), r.b.addr), nil
+	}))
+}
+
+// The former primary is on our side of a partition, and knows nothing of the failover.
+func TestAPrimaryThatTheListNoLongerNamesHasNoVoteAlthoughItsSuccessorIsUnreachable(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.acquire(onA).succeedsOn(r.a)
+		r.with(r.a2.crash)
+		r.RefreshRole()
+		r.until(func() bool { return r.failure.Load() != nil })
+		require.Error(t, r.acquire(onA).err())
+		require.Error(t, r.renewal(onA).err())
+		require.Error(t, r.Fault())
+
+		r.with(func() { r.restart(r.a2) })
+		r.until(func() bool { return r.Fault() == nil })
+		r.acquire(onA).succeedsOn(r.a)
+	}, listing(func(r *rig) ([]redis.ClusterSlot, error) {
+		primary := r.a
+		if r.a2.isDown {
+			primary = r.a2
+		}
+		return []redis.ClusterSlot{{End: wire.Slots - 1, Nodes: []redis.ClusterNode{{Addr: primary.addr}}}}, nil
+	}))
+}
+
+// dialHook leads a client to another site.
+type dialHook struct {
+	redis.Hook
+	site *site
+}
+
+func (h dialHook) DialHook(redis.DialHook) redis.DialHook { return h.site.dial }
+
+func TestAClientThatReachesAnotherClusterGetsNoAnswerWhateverItsFirstCallWas(t *testing.T) {
+	for _, first := range []node.Class{node.Question, node.Release, node.Acquire} {
+		withRig(t, func(t *testing.T, r *rig) {
+			require.ErrorIs(t, r.newCall(first, onA).submit().err(), errElsewhere)
+			require.ErrorIs(t, r.acquire(onA).err(), errElsewhere)
+		}, func(r *rig) {
+			other := newSite()
+			for _, v := range other.servers {
+				other.renew(v)
+			}
+			r.useClient(redis.ClusterOptions{}).OnNewNode(func(c *redis.Client) { c.AddHook(dialHook{idleHook, other}) })
+		})
+	}
 }

@@ -139,3 +139,37 @@ func TestARedirectedReleaseArrivesEvenAfterStop(t *testing.T) {
 		})
 	}
 }
+
+func TestAnAcquireDoesNotFollowMOVEDIfTheDiscoveryFails(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.with(func() {
+			r.move(onA, r.b)
+			for _, v := range r.servers {
+				v.isBroken = true
+			}
+		})
+		c := r.acquire(onA)
+		require.Error(t, c.err())
+		require.Equal(t, []string{"a"}, c.route())
+	})
+}
+
+// The acquire waits for a new connection to the target, which owns the slot by then, and is loading its data.
+func TestAnAcquireThatHasFollowedASKFailsIfItsTargetIsUnfit(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.with(func() {
+			r.export(onA, r.b)
+			r.b.dialDelay = 100 * time.Millisecond
+		})
+		c := r.acquire(onA)
+		time.Sleep(900 * time.Microsecond)
+		r.with(r.b.hangUp)
+		time.Sleep(300 * time.Microsecond)
+		r.with(func() {
+			r.move(onA, r.b)
+			r.renew(r.b)
+			r.b.isLoading = true
+		})
+		require.ErrorIs(t, c.err(), wire.ErrLoading)
+	})
+}

@@ -36,6 +36,7 @@ func (c *Cluster) discover() {
 	} else {
 		t = former
 		c.noteFailure(err)
+		c.revokeUnlisted(s.given)
 	}
 	for _, m := range c.members {
 		if m.isOwner.Load() {
@@ -132,6 +133,16 @@ func (c *Cluster) revoke(t *topology) (changed []*member) {
 		}
 	}
 	return changed
+}
+
+// revokeUnlisted takes the vote from the primaries that the client's own list no longer names, although no successor has answered.
+// A plain server that was replaced goes on taking writes.
+func (c *Cluster) revokeUnlisted(given []redis.ClusterSlot) {
+	for _, p := range c.primaries() {
+		if len(given) > 0 && len(rangesOf(given, p.addr)) == 0 {
+			p.member.revokeUnless(term{})
+		}
+	}
 }
 
 // awaitAll waits until the channels are closed, but for limit at most.

@@ -127,7 +127,7 @@ func (m *member) stop() {
 	m.subscriber.Lock()
 	defer m.subscriber.Unlock()
 	if client := m.subscriber.client; client != nil {
-		go func() { _ = client.Close() }() // it may wait for a dial
+		m.cluster.group.Go(func() { _ = client.Close() }) // it may wait for a dial
 	}
 }
 

@@ -41,6 +41,7 @@ type names struct {
 	hasFailed   atomic.Bool // the latest question
 	wasMisnamed atomic.Bool
 	areAlike    atomic.Bool // all kinds of command were seen to get the same name
+	isAtHome    atomic.Bool // the client was seen to reach a server of this Cluster
 	hidesRun    atomic.Bool // the servers refuse runScript
 
 	turn   atomic.Pointer[chan struct{}] // is closed when the latest question outside a lock has been queued
@@ -123,11 +124,11 @@ func (c *Cluster) sendWithName(ctx context.Context, call *node.Call, earlier *ch
 		run, err = c.askNames(ctx, d)
 	}
 	a := <-d.answers
-	if a.Err == nil && a.Reply.Kind != wire.Failure && call.Class == node.Acquire {
-		// The guard has judged the shard of the key without its prefix.
-		if err = cmp.Or(err, c.checkRun(run), c.Memory.Danger("", c.naming().Name(d.FirstKey()))); err != nil {
-			a = node.Answer{Err: err} // so the owner rolls back
-		}
+	if err = cmp.Or(err, c.checkRun(run)); call.Class == node.Acquire { // the guard has judged the shard of the key without its prefix
+		err = cmp.Or(err, c.Memory.Danger("", c.naming().Name(d.FirstKey())))
+	}
+	if err != nil && a.Err == nil && a.Reply.Kind != wire.Failure {
+		a = node.Answer{Err: err} // so the owner rolls back
 	}
 	call.Owner.Answer(call, a)
 }
@@ -161,7 +162,7 @@ func (c *Cluster) echo(ctx context.Context, keys []string) (stored []string, run
 	commands := [][]any{namesScript.ByEval(namesScript.OnKeys(keys))}
 	isFirst := !c.names.areAlike.Load()
 	// A wrapper may turn to another client at any time, and a DialHook leads elsewhere from the start.
-	asksRun := (isFirst || c.Client.isWrapped()) && !c.names.hidesRun.Load()
+	asksRun := (!c.names.isAtHome.Load() || c.Client.isWrapped()) && !c.names.hidesRun.Load()
 	if asksRun {
 		commands = append(commands, []any{"eval", runScript, 1, keys[0]})
 	}
@@ -266,10 +267,10 @@ func (c *Cluster) checkRun(run string) error {
 	defer c.mu.Unlock()
 	for _, m := range c.members {
 		if told, _ := m.known(); told.run == run || told.isSet && told.run == "" { // a proxy may refuse INFO only outside scripts
+			c.names.isAtHome.Store(true)
 			return nil
 		}
 	}
-	c.names.areAlike.Store(false) // so the next acquire asks again
 	return errElsewhere
 }
 

@@ -113,7 +113,7 @@ func (c *Cluster) dispatch(t *topology, call *node.Call) {
 }
 
 // resume lets calls go on after a discovery, first those that have waited. The first covered of these have waited since before
-// it began. t is nil if no primary was ever found, and err then says why.
+// it began. err says why it has failed, if it has. t is then the former topology, which may be nil.
 func (c *Cluster) resume(t *topology, covered int, err error) {
 	var left []*node.Call
 	for i := 0; ; i++ {
@@ -126,21 +126,30 @@ func (c *Cluster) resume(t *topology, covered int, err error) {
 		}
 		call := c.waiting[i]
 		c.mu.Unlock()
-		switch d, _ := call.Owner.(*detour); {
-		case t == nil:
-			if !call.IsDropped() {
-				call.Reject(err)
-			}
-		case d != nil && d.from != nil:
-			if !c.follow(t, d, i < covered) {
-				left = append(left, call)
-			}
-		case i >= covered && c.Client.hasLeft(t, c.ownerOf(t, call.FirstKey()), call.FirstKey()):
+		if !c.resumeCall(t, call, i < covered, err) {
 			left = append(left, call)
-		default:
-			c.dispatch(t, call)
 		}
 	}
+}
+
+// resumeCall sends or rejects a call that has waited. It returns false if the call must wait for another discovery.
+func (c *Cluster) resumeCall(t *topology, call *node.Call, isCovered bool, failure error) (isDone bool) {
+	d, _ := call.Owner.(*detour)
+	isRedirected := d != nil && d.from != nil
+	hasLeft := t != nil && !isRedirected && c.Client.hasLeft(t, c.ownerOf(t, call.FirstKey()), call.FirstKey())
+	needsSuccess := t == nil || isCovered && (hasLeft || isRedirected && call.Class == node.Acquire)
+	switch {
+	case call.IsDropped():
+	case needsSuccess && failure != nil:
+		call.Reject(failure)
+	case isRedirected:
+		return c.follow(t, d, isCovered)
+	case hasLeft && !isCovered:
+		return false
+	default:
+		c.dispatch(t, call)
+	}
+	return true
 }
 
 // evict passes on the calls and debts of each member that is no primary, and rejects the calls for a primary that is unfit.
@@ -159,6 +168,7 @@ func (c *Cluster) evict() {
 		}
 		if !m.isOwner.Load() || m.whyUnfit() != nil {
 			for _, call := range m.node.Evict() {
+				call.Asks = false // it goes to the owner now
 				c.dispatch(t, call)
 			}
 		}

@@ -90,7 +90,9 @@ func (c *Cluster) survey(former *topology, hints []string) *survey {
 	switch {
 	case c.Client.listsSlots():
 		s.isFromSeeds = former == nil
-		s.given, s.err = c.listSlots(limit)
+		if s.given, s.err = c.listSlots(limit); len(s.given) == 0 {
+			return s
+		}
 		s.askPrimariesIn(s.given)
 	case former == nil:
 		s.askSeeds(nil)

@@ -272,7 +272,8 @@ func (t *topology) history() string {
 // changeSince describes how the runs differ from those of former. The discovery of t began then.
 //
 // Holders must restore their keys within 2 s of the loss. A primary that has restarted is dated by its uptime, because the others
-// have gone on answering while we were cut off from it. A failover came after the last map that named the former primary.
+// have gone on answering while we were cut off from it. A failover is dated by the former primary's last answer, or by the
+// last map that named it, whichever is later. That is too late if it was parted from the Cluster, and went on answering us.
 func (t *topology) changeSince(former *topology, began clock.Instant) wire.Change {
 	change, successors := wire.Change{After: began}, make(map[*primary]bool)
 	var texts []string

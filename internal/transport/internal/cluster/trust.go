@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -50,8 +51,9 @@ type trust struct {
 }
 
 type heldVote struct {
-	call   *node.Call
-	answer node.Answer
+	call      *node.Call
+	answer    node.Answer
+	doubtedAt clock.Instant // it needs a discovery that begins after then
 }
 
 // Admits reports whether the guard knows the run behind the member's socket, as a primary.
@@ -241,7 +243,7 @@ func (m *member) Answer(call *node.Call, a node.Answer) {
 	case call.Class == node.Question, a.Err != nil:
 	case !isAdmitted && !countsFromAnyServer(call, a.Reply):
 		a = node.Answer{Err: m.blame(node.Broken(errUnknownTerm))}
-	case call.Class == node.Acquire && t.isDoubted.Load() && m.holdVote(call, a):
+	case call.Class == node.Acquire && t.isDoubted.Load() && m.holdVote(call, &a):
 		return
 	}
 	m.deliver(call, a)
@@ -263,26 +265,37 @@ func (m *member) deliver(call *node.Call, a node.Answer) {
 	call.Owner.Answer(call, a)
 }
 
-func (m *member) holdVote(call *node.Call, a node.Answer) (isHeld bool) {
+// holdVote keeps a vote until a discovery has ended the doubt. After Stop none will, so it makes the vote fail.
+func (m *member) holdVote(call *node.Call, a *node.Answer) (isHeld bool) {
 	t := &m.trust
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.isDoubted.Load() {
+	switch {
+	case !t.isDoubted.Load():
+	case m.cluster.Stopping():
+		*a = node.Answer{Err: m.cluster.Closed}
+	default:
 		a.Reply = a.Reply.Clone()
-		t.votes = append(t.votes, heldVote{call, a})
+		t.votes = append(t.votes, heldVote{call, *a, t.doubtedAt})
+		m.cluster.rouse()
+		return true
 	}
-	return t.isDoubted.Load()
+	return false
 }
 
-// releaseVotes ends the wait of the member's votes, if a discovery that began then was late enough for them. The votes fail with err,
-// unless that is nil.
+// releaseVotes ends the wait of the votes for which a discovery that began then was late enough. They fail with err, unless
+// that is nil.
 func (m *member) releaseVotes(began clock.Instant, err error) {
 	t := &m.trust
 	t.mu.Lock()
-	var votes []heldVote
-	if t.isDoubted.Load() && t.doubtedAt.Over(began) {
-		votes, t.votes = t.votes, nil
-		t.isDoubted.Store(err != nil && !m.cluster.Stopping()) // later votes must not count without a discovery either
+	covered := len(t.votes)
+	if i := slices.IndexFunc(t.votes, func(v heldVote) bool { return !v.doubtedAt.Over(began) }); i >= 0 {
+		covered = i
+	}
+	votes := t.votes[:covered]
+	t.votes = slices.Clone(t.votes[covered:])
+	if err == nil && t.doubtedAt.Over(began) {
+		t.isDoubted.Store(false)
 	}
 	t.mu.Unlock()
 	for _, v := range votes {

@@ -189,3 +189,30 @@ func TestVotesThatWaitForADiscoveryFailWithIt(t *testing.T) {
 		r.acquire(onA).succeedsOn(r.a)
 	})
 }
+
+// Each probe finds further exports, and each discovery outlasts a probe's period.
+func TestVotesDuringAReshardingWaitForTwoDiscoveriesAtMost(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.with(func() { r.c.delay = 300 * time.Millisecond })
+		var calls []*call
+		for range 60 {
+			r.with(func() { r.a.exports++ })
+			calls = append(calls, r.acquire(onA))
+			time.Sleep(50 * time.Millisecond)
+		}
+		for _, c := range calls {
+			require.Less(t, c.succeedsOn(r.a).answered.Sub(c.submitted), 650*time.Millisecond)
+		}
+	}, timeoutOf(2*time.Second))
+}
+
+func TestAVoteThatIsDoubtedAfterStopFails(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.with(func() { r.export(onA, nil) })
+		c := r.acquire(onA)
+		time.Sleep(time.Millisecond / 2)
+		r.Stop()
+		require.ErrorIs(t, c.err(), errClosed)
+		require.False(t, c.answer().Unsent)
+	})
+}
