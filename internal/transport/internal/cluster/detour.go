@@ -108,7 +108,7 @@ func (m *member) Redirect(call *node.Call, cmd wire.Command, reply wire.Value) {
 
 func errDisagreement(reply string) error {
 	return fmt.Errorf("the servers disagree about who owns the slot, as they may during a failover (%.100q); "+
-		"if that lasts, run redis-cli --cluster check", reply)
+		"if that lasts, compare their CLUSTER NODES", reply)
 }
 
 var errImporting = errors.New("the cluster is moving the slot of this key to a new primary, which takes no lock before it owns a slot")
