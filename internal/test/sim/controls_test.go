@@ -233,7 +233,7 @@ var basicControls = []control{
 		"if r.withdrawn {",
 		"if false {",
 	}, {
-		"internal/transport/node/queue.go",
+		"internal/transport/node/call.go",
 		"return c.dropped.Load()",
 		"return false",
 	}}},
