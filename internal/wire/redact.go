@@ -27,6 +27,7 @@ var (
 		`AUTH <password> called without any password configured for the default user` +
 			`(\. Are you sure your configuration is correct\?)?`,
 		`This instance has cluster support disabled`,
+		`CLUSTERDOWN( The cluster is down| Hash slot not served)?`,
 		"unknown command .cluster., with args beginning with: .(slots|shards).,? ?",
 		`(unknown|unsupported) command( ` + knownCommand + `)?`,
 		`wrong number of arguments for ` + knownCommand + ` command`,

@@ -254,7 +254,7 @@ var basicControls = []control{
 	}}},
 	{name: "another server is dated by its uptime", rule: OneHolder, episode: "rolling restart", from: 42, mutations: []mutation{{
 		"internal/lock/guard/age.go",
-		"n.Runs > 1 && !heard.Over(n.Started)",
+		"n.Runs > 1 && (s.Change.IsReplaced || !heard.Over(n.Started))",
 		"false",
 	}}},
 	{name: "the guard window never ends", rule: KeyIsTaken, mutations: []mutation{{

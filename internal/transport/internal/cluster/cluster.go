@@ -94,6 +94,7 @@ func New(cfg Config) *Cluster {
 		Config: cfg, members: make(map[string]*member), limbo: node.Open(cfg.Options, nil),
 		wake: make(chan struct{}, 1), exited: make(chan struct{}),
 	}
+	c.names.firstLane = newLane()
 	c.watchTimer = time.AfterFunc(never, c.watchOwners)
 	c.life, c.stop = context.WithCancel(context.Background())
 	c.promotions.dates, c.promotions.dating = make(map[string]handshake.Promotion), make(map[string]chan struct{})

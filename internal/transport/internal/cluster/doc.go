@@ -35,5 +35,6 @@
 //
 // Follow a call through route.go, trust.go and detour.go. cluster.go has the goroutine of the discoveries, which ask in survey.go,
 // decide in slots.go and topology.go, and publish in discovery.go. member.go has the nodes' lives, and health.go says if they are up.
-// dates.go, promotions.go and rejoin.go gather further facts for the guard. client.go and names.go are about the application's client.
+// dates.go, promotions.go and rejoin.go gather further facts for the guard. The application's client is the subject of
+// client.go, names.go and inquiry.go.
 package cluster

@@ -28,6 +28,7 @@ type member struct {
 	settings *redis.Options
 	node     *node.Node
 	trust    trust
+	lane     *lane // for inquiries through the application's client
 
 	key       atomic.Pointer[string] // see OwnKey
 	isOwner   atomic.Bool            // the topology gives it slots
@@ -64,7 +65,7 @@ func (c *Cluster) memberAt(addr string) *member {
 }
 
 func (c *Cluster) newMember(addr string) *member {
-	m := &member{cluster: c, addr: addr, settings: c.Settings(addr)}
+	m := &member{cluster: c, addr: addr, settings: c.Settings(addr), lane: newLane()}
 	m.key.Store(new(""))
 	o := c.quietOptions()
 	o.Router, o.Hooks.Paid, o.Hooks.Sent = m, c.Hooks.Paid, c.Hooks.Sent

@@ -25,8 +25,6 @@ import (
 
 var namesScript = wire.ScriptOf("return KEYS")
 
-const runScript = "return redis.call('INFO', 'server')"
-
 // affixes are what the hooks put around a key.
 type affixes struct {
 	prefix, suffix string
@@ -43,6 +41,9 @@ type names struct {
 	areAlike    atomic.Bool // all kinds of command were seen to get the same name
 	isAtHome    atomic.Bool // the client was seen to reach a server of this Cluster
 	hidesRun    atomic.Bool // the servers refuse runScript
+	readsCtx    atomic.Bool // the hooks were seen to read a value in which two callers' contexts differ
+
+	firstLane *lane // serves until the primaries are known
 
 	turn   atomic.Pointer[chan struct{}] // is closed when the latest question outside a lock has been queued
 	open   atomic.Int32
@@ -139,9 +140,10 @@ func (c *Cluster) askNames(ctx context.Context, d *detour) (run string, err erro
 	c.names.open.Add(1)
 	defer c.names.open.Add(-1)
 	keys := wire.KeysOf(wire.Naming{IsColocated: c.naming().IsColocated}.Apply(d.args()))
-	stored, run, err := c.echo(ctx, keys)
-	if err == nil {
-		err = c.learn(keys, stored, d.Class != node.Question)
+	q := &inquiry{ctx: ctx, keys: keys}
+	c.echo(q)
+	if err = q.err; err == nil {
+		err = c.learn(keys, q.stored, d.Class != node.Question)
 	} else if !pipeline.IsHookError(err) {
 		c.Client.reload() // its map may lead to a primary that is gone
 	}
@@ -154,44 +156,7 @@ func (c *Cluster) askNames(ctx context.Context, d *detour) (run string, err erro
 	if isMisnamed || err == nil && c.names.misnamed.Swap(nil) != nil {
 		c.rouse()
 	}
-	return run, err
-}
-
-// echo returns the names under which keys arrive at their server through the client.
-func (c *Cluster) echo(ctx context.Context, keys []string) (stored []string, run string, err error) {
-	commands := [][]any{namesScript.ByEval(namesScript.OnKeys(keys))}
-	isFirst := !c.names.areAlike.Load()
-	// A wrapper may turn to another client at any time, and a DialHook leads elsewhere from the start.
-	asksRun := (!c.names.isAtHome.Load() || c.Client.isWrapped()) && !c.names.hidesRun.Load()
-	if asksRun {
-		commands = append(commands, []any{"eval", runScript, 1, keys[0]})
-	}
-	if isFirst { // this SET stores nothing, because its key has expired in 1970
-		commands = append(commands, namesScript.OnKeys(keys[:1]), []any{"set", keys[0], "", "nx", "pxat", 1})
-	}
-	sender := pipeline.Sender{Client: c.Client.outer, Timeout: c.Timeout, Pulse: c.Pulse, Returned: func(int) {}}
-	replies, sent, err := sender.SendAndShow(ctx, commands)
-	switch {
-	case pipeline.WasClosed(err): // an idle connection of the client has died
-		return nil, "", node.Broken(err)
-	case err != nil:
-		return nil, "", wire.Explain(err)
-	case wire.IsRedirection(replies[0]): // go-redis returns that if the next server does not reply
-		return nil, "", node.Broken(errors.New("the client could not follow a redirection"))
-	case replies[0].Kind == wire.Failure:
-		return nil, "", wire.Explain(wire.Redact(replies[0].Err()))
-	}
-	for _, name := range replies[0].List {
-		stored = append(stored, name.Text)
-	}
-	if asksRun {
-		run = wire.RunOf(replies[1].Text)
-		c.names.hidesRun.Store(wire.IsLasting(replies[1].Err()) && !wire.IsAboutKey(replies[1].Err()))
-	}
-	if isFirst {
-		err = c.checkAlike(ctx, keys, stored, commands, sent)
-	}
-	return stored, run, err
+	return q.run, err
 }
 
 // checkAlike makes sure that the hooks have renamed all commands of a pipeline alike, and that they do the same outside pipelines.

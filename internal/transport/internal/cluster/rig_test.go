@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -161,6 +162,7 @@ type call struct {
 	node.Call
 	rig       *rig
 	cmd       wire.Command
+	ctx       context.Context // may be nil
 	token     string
 	submitted time.Time
 	line      string // calls keep their order if they have the same; see [rig.countMoves]
@@ -208,6 +210,8 @@ func (r *rig) debt(block int) *call {
 	r.Owe(node.Debt{Key: c.Key, Token: c.token, Expires: r.Clock().Add(time.Hour)})
 	return c
 }
+
+func (c *call) Context() context.Context { return c.ctx }
 
 func (c *call) FirstKey() string { return wire.FirstKey(c.cmd.Args) }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -355,13 +356,19 @@ func (s *survey) whyNoMap() error {
 	}
 	var silence, refusal error
 	for _, addr := range append(addrs, s.cluster.Seeds...) {
-		if r := s.reports[addr]; r != nil && !r.hasAnswered {
+		if r := s.reports[addr]; r != nil && !r.hasAnswered && isSilence(r.err) {
 			silence = cmp.Or(silence, r.member.blame(r.err))
 		} else if r != nil {
 			refusal = cmp.Or(refusal, r.member.blame(r.err))
 		}
 	}
 	return cmp.Or(s.err, refusal, silence, errNoSlots)
+}
+
+// isSilence is false for a refused login or certificate, which tells a user more than a seed that is down.
+func isSilence(err error) bool {
+	_, isOfNetwork := errors.AsType[*net.OpError](err)
+	return isOfNetwork || errors.Is(err, wire.ErrNoAnswer) || errors.Is(err, wire.ErrTimedOut) || wire.BlamesNameServer(err)
 }
 
 // whyRefused returns why the server of a primary has answered and is not admitted, or else nil. failure is that of the discovery.

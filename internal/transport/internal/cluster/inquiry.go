@@ -1,0 +1,195 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
+	"github.com/redlock-go/redlock/internal/transport/node"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// An inquiry takes one of the client's connections for a round trip, so a burst of acquires would wait for its pool, and time out.
+// Therefore only maxPipelines are open for each primary, and the inquiries that arrive meanwhile share the next one.
+//
+// A pipeline has only one ctx, and a hook may rename keys by a value in it. So a shared answer counts for a caller only if its own
+// ctx has the same values, as far as the hooks have read any.
+
+const maxPipelines = 8
+
+const runScript = "return redis.call('INFO', 'server')"
+
+// inquiry asks under which names keys arrive at their server through the client.
+type inquiry struct {
+	ctx  context.Context
+	keys []string
+
+	differs atomic.Bool // its ctx has another value than the pipeline's
+	stored  []string
+	run     string // of the server that the client has reached, or "" if that was not asked
+	err     error
+}
+
+// batch is the inquiries of one pipeline, and its ctx, which is that of the first.
+type batch struct {
+	context.Context
+	inquiries []*inquiry
+	answered  chan struct{}
+}
+
+// Value notes which inquiries would have shown the hooks another value.
+func (b *batch) Value(key any) any {
+	value := b.Context.Value(key)
+	for _, q := range b.inquiries[1:] {
+		if own := q.ctx.Value(key); !isSame(own, value) && !isSpanKey(key) {
+			q.differs.Store(true)
+		}
+	}
+	return value
+}
+
+func isSame(a, b any) bool { return (a == nil || reflect.ValueOf(a).Comparable()) && a == b }
+
+// isSpanKey reports whether key is that of OpenTelemetry's current span, which differs for each request, and names no key.
+func isSpanKey(key any) bool {
+	return reflect.TypeOf(key).PkgPath() == "go.opentelemetry.io/otel/trace"
+}
+
+// lane limits the pipelines to one primary.
+type lane struct {
+	open chan struct{} // has an element for each
+
+	mu   sync.Mutex
+	next *batch // waits until one of them has come back; may be nil
+}
+
+func newLane() *lane { return &lane{open: make(chan struct{}, maxPipelines)} }
+
+// join adds q to the next batch. The first to join must call [lane.enter].
+func (l *lane) join(q *inquiry) (b *batch, isFirst bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if isFirst = l.next == nil; isFirst {
+		l.next = &batch{Context: q.ctx, answered: make(chan struct{})}
+	}
+	l.next.inquiries = append(l.next.inquiries, q)
+	return l.next, isFirst
+}
+
+// enter waits until the next batch may be sent, and lets no further inquiry join it.
+func (l *lane) enter(limit time.Duration) (inTime bool) {
+	select {
+	case l.open <- struct{}{}:
+		inTime = true
+	case <-time.After(limit):
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.next = nil
+	return inTime
+}
+
+func (l *lane) leave() { <-l.open }
+
+// echo answers an inquiry.
+func (c *Cluster) echo(q *inquiry) {
+	l := c.names.firstLane
+	if t := c.topology.Load(); t != nil {
+		l = c.ownerOf(t, q.keys[0]).lane
+	}
+	select {
+	case l.open <- struct{}{}:
+		defer l.leave()
+	default:
+		if !c.names.readsCtx.Load() && c.share(l, q) {
+			return
+		}
+	}
+	c.send(q.ctx, q)
+}
+
+// share sends an inquiry with others. It returns false if the answer may not be the one that the inquiry would get alone.
+func (c *Cluster) share(l *lane, q *inquiry) (isAnswered bool) {
+	b, isFirst := l.join(q)
+	if isFirst {
+		if l.enter(c.Pulse.Allow(c.Timeout)) {
+			c.send(b, b.inquiries...)
+			l.leave()
+		} else {
+			failAll(b.inquiries, wire.NoAnswerWithin(c.Timeout))
+		}
+		close(b.answered)
+	}
+	<-b.answered
+	if q.differs.Load() {
+		c.names.readsCtx.Store(true)
+		return false
+	}
+	return len(b.inquiries) == 1 || !pipeline.IsHookError(q.err) && !wire.IsReply(q.err) // that may be due to another key
+}
+
+func failAll(inquiries []*inquiry, err error) {
+	for _, q := range inquiries {
+		q.err = err
+	}
+}
+
+// send answers inquiries with one pipeline.
+func (c *Cluster) send(ctx context.Context, inquiries ...*inquiry) {
+	var commands [][]any
+	for _, q := range inquiries {
+		commands = append(commands, namesScript.ByEval(namesScript.OnKeys(q.keys)))
+	}
+	at, last := len(inquiries)-1, inquiries[len(inquiries)-1] // further commands follow the last inquiry, and have its key
+	// A wrapper may turn to another client at any time, and a DialHook leads elsewhere from the start.
+	asksRun := (!c.names.isAtHome.Load() || c.Client.isWrapped()) && !c.names.hidesRun.Load()
+	if asksRun {
+		commands = append(commands, []any{"eval", runScript, 1, last.keys[0]})
+	}
+	compares := !c.names.areAlike.Load()
+	if compares { // this SET stores nothing, because its key has expired in 1970
+		commands = append(commands, namesScript.OnKeys(last.keys[:1]), []any{"set", last.keys[0], "", "nx", "pxat", 1})
+	}
+	sender := pipeline.Sender{Client: c.Client.outer, Timeout: c.Timeout, Pulse: c.Pulse, Returned: func(int) {}}
+	replies, sent, err := sender.SendAndShow(ctx, commands)
+	switch {
+	case pipeline.WasClosed(err): // an idle connection of the client has died
+		failAll(inquiries, node.Broken(err))
+		return
+	case err != nil:
+		failAll(inquiries, wire.Explain(err))
+		return
+	}
+	for i, q := range inquiries {
+		if q.stored, q.err = namesIn(replies[i]); asksRun {
+			q.run = wire.RunOf(replies[at+1].Text)
+		}
+	}
+	if err = last.err; err == nil && asksRun {
+		refusal := replies[at+1].Err()
+		c.names.hidesRun.Store(wire.IsLasting(refusal) && !wire.IsAboutKey(refusal))
+	}
+	if err == nil && compares {
+		err = c.checkAlike(ctx, last.keys, last.stored, commands[at:], sent[at:])
+	}
+	if err != nil && (asksRun || compares) {
+		failAll(inquiries, err)
+	}
+}
+
+func namesIn(reply wire.Value) (stored []string, err error) {
+	switch {
+	case wire.IsRedirection(reply): // go-redis returns that if the next server does not reply
+		return nil, node.Broken(errors.New("the client could not follow a redirection"))
+	case reply.Kind == wire.Failure:
+		return nil, wire.Explain(wire.Redact(reply.Err()))
+	}
+	for _, name := range reply.List {
+		stored = append(stored, name.Text)
+	}
+	return stored, nil
+}
