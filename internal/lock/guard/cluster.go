@@ -78,7 +78,7 @@ const (
 
 	// proofTime is how long the callers of a shard wait for proof that its failover has lost no keys, instead of being
 	// refused. Otherwise the call by which a Locker finds the failover would always fail.
-	proofTime = 100 * time.Millisecond
+	proofTime = 250 * time.Millisecond
 )
 
 // Slots returns the record of when each slot of a node may last have lost keys. A node that is a Cluster must update it.
@@ -110,15 +110,16 @@ func (g *Guard) dateOf(node int, r Request) (date clock.Instant, ok bool) {
 	if !g.hasDates(node, r) {
 		return date, false
 	}
-	// A new primary whose clock is ahead expires keys early. That may use up a quarter of the drift allowance.
-	tolerance := min(g.Allowance(r.TTL)/4, maxLead)
-	return g.slots[node].Date(g.slotOf(r), tolerance)
+	return g.slots[node].Date(g.slotOf(r), g.toleratedLead(r))
 }
+
+// toleratedLead is how far a new primary's clock may be ahead. Keys then expire early, which may use a quarter of the drift allowance.
+func (g *Guard) toleratedLead(r Request) time.Duration { return min(g.Allowance(r.TTL)/4, maxLead) }
 
 // proofDue returns until when r should wait for proof that a failover has lost no keys, or zero if no proof is pending.
 func (g *Guard) proofDue(node int, r Request) (due clock.Instant) {
 	if g.hasDates(node, r) {
-		if seen, ok := g.slots[node].UnprovedSince(g.slotOf(r)); ok {
+		if seen, ok := g.slots[node].UnprovedSince(g.slotOf(r), g.toleratedLead(r)); ok {
 			return seen.Add(proofTime)
 		}
 	}

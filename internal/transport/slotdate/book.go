@@ -84,12 +84,13 @@ func (b *Book) Date(slot int, tolerance time.Duration) (date clock.Instant, ok b
 	return b.firstLook.Add(max(b.dates.dateOf[slot], o.lastLossyFailover(tolerance))), true
 }
 
-// UnprovedSince returns when the failover of a slot was seen, if it may still be proved to have lost nothing.
-func (b *Book) UnprovedSince(slot int) (seen clock.Instant, ok bool) {
+// UnprovedSince returns when the failover of a slot was seen, if it may still be proved to have lost nothing. The first proof may
+// not be enough for a tolerance, because its questions wait behind the holders' restores, and so bound the clocks only loosely.
+func (b *Book) UnprovedSince(slot int, tolerance time.Duration) (seen clock.Instant, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if o := b.ownerOf(slot); o != nil {
-		if f := o.latestFailover(); f != nil && f.lead == unproved {
+		if f := o.latestFailover(); f != nil && f.lead > tolerance {
 			return b.firstLook.Add(f.at), true
 		}
 	}

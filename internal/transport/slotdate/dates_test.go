@@ -108,8 +108,12 @@ func TestOnlyTheCallersOfItsShardWaitAMomentForTheProofOfAFailover(t *testing.T)
 	l.look()
 	c.failOver(c.shards[0], 0, lossless)
 	l.look()
-	require.Equal(t, 100*time.Millisecond, waits(0))
+	require.Equal(t, 250*time.Millisecond, waits(0))
 	require.Zero(t, waits(1))
+	c.shards[0].primary.ahead += time.Second // as it looks if the question has waited behind restores
+	l.seekProofs()
+	require.Positive(t, waits(0))
+	c.shards[0].primary.ahead -= time.Second
 	l.seekProofs()
 	require.Zero(t, waits(0))
 }
