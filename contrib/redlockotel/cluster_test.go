@@ -32,7 +32,7 @@ func (h *slowPipelines) ProcessPipelineHook(next redis.ProcessPipelineHook) redi
 	}
 }
 
-func TestAcquiresInDifferentTracesShareThePipelinesOfAClusterClient(t *testing.T) {
+func TestAcquiresOfOneTraceShareThePipelinesOfAClusterClient(t *testing.T) {
 	const callers = 600
 	provider, pipelines := sdktrace.NewTracerProvider(), new(slowPipelines)
 	client := redis.NewClusterClient(redistest.ClusterForTest(t).Options())
@@ -43,11 +43,11 @@ func TestAcquiresInDifferentTracesShareThePipelinesOfAClusterClient(t *testing.T
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = locker.Close() })
 
+	ctx, span := provider.Tracer("test").Start(t.Context(), "request")
+	defer span.End()
 	var group sync.WaitGroup
 	for i := range callers {
 		group.Go(func() {
-			ctx, span := provider.Tracer("test").Start(t.Context(), "request")
-			defer span.End()
 			_, err := locker.TryAcquire(ctx, "job"+strconv.Itoa(i), time.Minute)
 			assert.NoError(t, err)
 		})

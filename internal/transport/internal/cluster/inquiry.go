@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unsafe"
 
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/transport/node"
@@ -19,7 +20,12 @@ import (
 // A pipeline has only one ctx, and a hook may rename keys by a value in it. So a shared answer counts for a caller only if its own
 // ctx has the same values, as far as the hooks have read any.
 
-const maxPipelines = 8
+const (
+	maxPipelines = 8
+
+	// unsharedTime is for how long inquiries go alone after a shared answer has not counted, because that has cost a round trip.
+	unsharedTime = 10 * time.Second
+)
 
 const runScript = "return redis.call('INFO', 'server')"
 
@@ -45,18 +51,17 @@ type batch struct {
 func (b *batch) Value(key any) any {
 	value := b.Context.Value(key)
 	for _, q := range b.inquiries[1:] {
-		if own := q.ctx.Value(key); !isSame(own, value) && !isSpanKey(key) {
+		if !isSame(q.ctx.Value(key), value) {
 			q.differs.Store(true)
 		}
 	}
 	return value
 }
 
-func isSame(a, b any) bool { return (a == nil || reflect.ValueOf(a).Comparable()) && a == b }
-
-// isSpanKey reports whether key is that of OpenTelemetry's current span, which differs for each request, and names no key.
-func isSpanKey(key any) bool {
-	return reflect.TypeOf(key).PkgPath() == "go.opentelemetry.io/otel/trace"
+// isSame reports whether two values are equal, or copies of one interface value, which may hold a map or a slice.
+func isSame(a, b any) bool {
+	type words [2]unsafe.Pointer
+	return *(*words)(unsafe.Pointer(&a)) == *(*words)(unsafe.Pointer(&b)) || reflect.ValueOf(a).Comparable() && a == b
 }
 
 // lane limits the pipelines to one primary.
@@ -69,7 +74,27 @@ type lane struct {
 
 func newLane() *lane { return &lane{open: make(chan struct{}, maxPipelines)} }
 
-// join adds q to the next batch. The first to join must call [lane.enter].
+// enter waits for room, at most for patience. A pipeline keeps its place until leave is called, but not beyond limit, because it
+// may hang on a dead connection.
+func (l *lane) enter(patience, limit time.Duration) (leave func(), hasRoom bool) {
+	select {
+	case l.open <- struct{}{}:
+	default:
+		select {
+		case l.open <- struct{}{}:
+		case <-time.After(patience):
+			return func() {}, false
+		}
+	}
+	timer := time.AfterFunc(limit, func() { <-l.open })
+	return func() {
+		if timer.Stop() {
+			<-l.open
+		}
+	}, true
+}
+
+// join adds q to the next batch. The first to join must call [lane.seal], and send the batch.
 func (l *lane) join(q *inquiry) (b *batch, isFirst bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -80,53 +105,51 @@ func (l *lane) join(q *inquiry) (b *batch, isFirst bool) {
 	return l.next, isFirst
 }
 
-// enter waits until the next batch may be sent, and lets no further inquiry join it.
-func (l *lane) enter(limit time.Duration) (inTime bool) {
-	select {
-	case l.open <- struct{}{}:
-		inTime = true
-	case <-time.After(limit):
-	}
+// seal lets no further inquiry join the next batch.
+func (l *lane) seal() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.next = nil
-	return inTime
 }
-
-func (l *lane) leave() { <-l.open }
 
 // echo answers an inquiry.
 func (c *Cluster) echo(q *inquiry) {
-	l := c.names.firstLane
-	if t := c.topology.Load(); t != nil {
-		l = c.ownerOf(t, q.keys[0]).lane
-	}
-	select {
-	case l.open <- struct{}{}:
-		defer l.leave()
-	default:
-		if !c.names.readsCtx.Load() && c.share(l, q) {
+	limit, l := c.Pulse.Allow(c.Timeout), c.names.firstLane
+	if c.names.affixes.Load() == nil { // no key's primary is known yet, and a batch must not wait for another's
+		leave, hasRoom := l.enter(limit, limit)
+		if hasRoom && c.names.affixes.Load() == nil {
+			defer leave()
+			c.send(q.ctx, q)
+			return
+		}
+		if leave(); !hasRoom {
+			q.err = wire.NoAnswerWithin(c.Timeout)
 			return
 		}
 	}
-	c.send(q.ctx, q)
+	if t := c.topology.Load(); t != nil {
+		l = c.ownerOf(t, q.keys[0]).lane
+	}
+	leave, hasRoom := l.enter(0, limit)
+	defer leave()
+	if until := c.names.unsharedUntil.Load(); hasRoom || until != nil && !until.Over(c.Clock()) || !c.share(l, q, limit) {
+		c.send(q.ctx, q)
+	}
 }
 
 // share sends an inquiry with others. It returns false if the answer may not be the one that the inquiry would get alone.
-func (c *Cluster) share(l *lane, q *inquiry) (isAnswered bool) {
+func (c *Cluster) share(l *lane, q *inquiry, limit time.Duration) (isAnswered bool) {
 	b, isFirst := l.join(q)
 	if isFirst {
-		if l.enter(c.Pulse.Allow(c.Timeout)) {
-			c.send(b, b.inquiries...)
-			l.leave()
-		} else {
-			failAll(b.inquiries, wire.NoAnswerWithin(c.Timeout))
-		}
+		leave, _ := l.enter(limit, limit)
+		l.seal()
+		c.send(b, b.inquiries...)
+		leave()
 		close(b.answered)
 	}
 	<-b.answered
 	if q.differs.Load() {
-		c.names.readsCtx.Store(true)
+		c.names.unsharedUntil.Store(new(c.Clock().Add(unsharedTime)))
 		return false
 	}
 	return len(b.inquiries) == 1 || !pipeline.IsHookError(q.err) && !wire.IsReply(q.err) // that may be due to another key

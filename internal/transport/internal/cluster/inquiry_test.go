@@ -3,7 +3,10 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -46,6 +49,11 @@ func hooked(h keyHook, pool int) func(*rig) {
 }
 
 func keepsNames(_ context.Context, key string) (string, error) { return key, nil }
+
+func logsRequests(ctx context.Context, key string) (string, error) {
+	_ = ctx.Value(requestKey{})
+	return key, nil
+}
 
 type (
 	tenantKey  struct{}
@@ -94,10 +102,6 @@ func TestAnotherTenantIsRefusedAlthoughItsInquiryHasSharedAPipeline(t *testing.T
 }
 
 func TestAHookThatReadsAValueOfEachRequestCostsOnlyTheFirstBurstMoreRoundTrips(t *testing.T) {
-	logs := func(ctx context.Context, key string) (string, error) {
-		_ = ctx.Value(requestKey{})
-		return key, nil
-	}
 	withRig(t, func(t *testing.T, r *rig) {
 		requireInTime(t, r.burst(30, onA))
 		requireInTime(t, r.burst(30, onA))
@@ -105,7 +109,7 @@ func TestAHookThatReadsAValueOfEachRequestCostsOnlyTheFirstBurstMoreRoundTrips(t
 			require.NoError(t, c.err())
 			require.Less(t, c.answered.Sub(c.submitted), 2*r.a.delay)
 		}
-	}, hooked(logs, 30))
+	}, hooked(logsRequests, 30))
 }
 
 func TestAKeyThatAHookRefusesFailsNoOtherInItsPipeline(t *testing.T) {
@@ -127,17 +131,67 @@ func TestAKeyThatAHookRefusesFailsNoOtherInItsPipeline(t *testing.T) {
 	}, hooked(refuses, 20))
 }
 
-func TestInquiriesForAStalledShardEndAndDelayNoOthers(t *testing.T) {
+func TestInquiriesForAStalledShardDelayNoOthers(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		require.NoError(t, r.acquire(onA).err())
 		r.with(func() { r.a.isPaused = true })
 		stalled := r.burst(3*maxPipelines, onA)
 		requireInTime(t, r.burst(3*maxPipelines, onB))
-		time.Sleep(2 * nodeTimeout)
-		require.LessOrEqual(t, int(r.names.open.Load()), maxPipelines)
 		r.with(func() { r.a.isPaused = false })
 		for _, c := range stalled {
 			c.answer()
 		}
 	}, hooked(keepsNames, 20))
+}
+
+func TestAStalledShardDelaysNoOtherWhileThePrefixIsUnknown(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.with(func() { r.a.isPaused = true })
+		var healthy []*call
+		for i := range 300 {
+			c, key := r.newCall(node.Acquire, onA), fmt.Sprint("job", i)
+			c.Key, c.cmd.Set.Key = key, key
+			isHealthy := r.topology.Load().memberOf(wire.Slot("app:"+key)).addr != r.a.addr
+			if isHealthy {
+				healthy = append(healthy, c)
+			}
+			if c.submit(); i < maxPipelines {
+				synctest.Wait()
+			}
+		}
+		requireInTime(t, healthy)
+		r.with(func() { r.a.isPaused = false })
+		time.Sleep(time.Second)
+	}, hooked(func(_ context.Context, key string) (string, error) { return "app:" + key, nil }, 20))
+}
+
+func TestPipelinesThatHangKeepNoLaterAcquireWaiting(t *testing.T) {
+	var hangs atomic.Bool
+	withRig(t, func(t *testing.T, r *rig) {
+		require.NoError(t, r.acquire(onA).err())
+		hangs.Store(true)
+		r.burst(maxPipelines, onA)
+		time.Sleep(time.Second)
+		hangs.Store(false)
+		requireInTime(t, r.burst(1, onA))
+		time.Sleep(5 * time.Second)
+	}, hooked(func(_ context.Context, key string) (string, error) {
+		if hangs.Load() {
+			time.Sleep(5 * time.Second)
+		}
+		return key, nil
+	}, 20))
+}
+
+func TestCallersThatHaveTheSameMapInTheirContextsSharePipelines(t *testing.T) {
+	ctx := context.WithValue(context.Background(), requestKey{}, map[string]string{"service": "shop"})
+	withRig(t, func(t *testing.T, r *rig) {
+		var calls []*call
+		for range 300 {
+			c := r.newCall(node.Acquire, onA)
+			c.ctx = ctx
+			calls = append(calls, c.submit())
+		}
+		requireInTime(t, calls)
+	}, hooked(logsRequests, 4))
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -41,9 +42,9 @@ type names struct {
 	areAlike    atomic.Bool // all kinds of command were seen to get the same name
 	isAtHome    atomic.Bool // the client was seen to reach a server of this Cluster
 	hidesRun    atomic.Bool // the servers refuse runScript
-	readsCtx    atomic.Bool // the hooks were seen to read a value in which two callers' contexts differ
 
-	firstLane *lane // serves until the primaries are known
+	firstLane     *lane                         // serves until the primaries of keys are known
+	unsharedUntil atomic.Pointer[clock.Instant] // see unsharedTime; may be nil
 
 	turn   atomic.Pointer[chan struct{}] // is closed when the latest question outside a lock has been queued
 	open   atomic.Int32

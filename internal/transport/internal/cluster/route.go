@@ -233,7 +233,8 @@ func (c *Cluster) Ping(try int, heed func(err error)) {
 func (c *Cluster) Blame(key string, err error) error {
 	isOfServer := errors.Is(err, wire.ErrNoAnswer) || errors.Is(err, wire.ErrTimedOut) || errors.Is(err, node.ErrBroken) || wire.IsReply(err)
 	if errors.Is(err, wire.ErrNoAnswer) && c.InClient() {
-		err = fmt.Errorf("%w, and acquires wait for the client, which they ask for their keys' names because it has hooks", err)
+		err = fmt.Errorf("%w, and acquires wait for the client, which they ask for their keys' names because it has hooks: "+
+			"in bursts, use a URL or raise its PoolSize", err)
 	}
 	if t := c.topology.Load(); t != nil && isOfServer {
 		return c.ownerOf(t, key).blame(err)

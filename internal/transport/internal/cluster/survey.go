@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -367,8 +366,8 @@ func (s *survey) whyNoMap() error {
 
 // isSilence is false for a refused login or certificate, which tells a user more than a seed that is down.
 func isSilence(err error) bool {
-	_, isOfNetwork := errors.AsType[*net.OpError](err)
-	return isOfNetwork || errors.Is(err, wire.ErrNoAnswer) || errors.Is(err, wire.ErrTimedOut) || wire.BlamesNameServer(err)
+	cause := wire.Cause(err)
+	return cause != "auth" && cause != "tls"
 }
 
 // whyRefused returns why the server of a primary has answered and is not admitted, or else nil. failure is that of the discovery.
