@@ -83,6 +83,14 @@ func (l *Locker) explainPause(r guard.Request, left time.Duration) string {
 	return "until Redis " + why + " locks that are still held" + l.wayOut(r, left)
 }
 
+// isOnlyFlushed reports whether no node pauses for another reason than a flush, which needs no advice.
+func (l *Locker) isOnlyFlushed(r guard.Request) bool {
+	return !slices.ContainsFunc(l.nodes.All(), func(n *nodeset.Node) bool {
+		standing := l.nodes.Guard.Judge(n.Index, r, l.nodes.Now())
+		return standing.IsPause() && standing.Reason != guard.Flushed
+	})
+}
+
 func (l *Locker) isAfterFailover(r guard.Request) bool {
 	return slices.ContainsFunc(l.nodes.All(), func(n *nodeset.Node) bool {
 		return l.nodes.Guard.Judge(n.Index, r, l.nodes.Now()).Reason == guard.Settling

@@ -89,6 +89,9 @@ func (t checkTarget) Suspicions() check.Suspicions {
 	if why := t.whyBarred(); why != nil {
 		s.Barred = why.Error()
 	}
+	if !t.set.Guard.Off {
+		s.Untracked = t.node.Stats().Untracked
+	}
 	if id.Runs > 1 {
 		s.Restarted = max(0, now.Ago(id.Started))
 	}

@@ -97,7 +97,7 @@ func (e *hidingError) Is(target error) bool {
 // errAwaited is the class of an acquire that asked no node, because other callers came first.
 var errAwaited error = &kind{"the key is held or awaited by this process", ErrHeld}
 
-var errWasWithheld = errors.New("vote withheld after a restart, until a moment ago")
+var errWasWithheld = errors.New("vote withheld after a restart or a flush, until a moment ago")
 
 // errWritersTurn is the error class of a reader's acquire that the gate has refused because it is a writer's turn.
 var errWritersTurn error = &kind{"it is a writer's turn", ErrHeld}
@@ -209,7 +209,7 @@ func (l *Locker) requestError(q *request, f *lease.Failure) *QuorumError {
 		return e
 	}
 	now := l.nodes.Now()
-	if e.lasts = l.nodes.QuorumIn(q.forGuard(), now); e.lasts > 0 {
+	if e.lasts = l.nodes.QuorumIn(q.forGuard(), now); e.lasts > 0 && !l.isOnlyFlushed(q.forGuard()) {
 		e.advice = l.adviceOnPause(q.forGuard(), e.lasts)
 	}
 	for i, n := range e.Nodes {

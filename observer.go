@@ -182,6 +182,7 @@ func (l *Locker) hooksOf(n *nodeset.Node) (h nodeset.Hooks) {
 			o.log.Warn("redlock: node restarted: it may have lost keys", "node", n.Name)
 		}
 	}
+	h.Emptied = func() { l.leases.Look(n) }
 	h.Down = func() { l.lines.WakeAll(n.Index) }
 	h.Changed = func(err error, down time.Duration) {
 		switch {

@@ -81,6 +81,7 @@ type Suspicions struct {
 	RanAhead  time.Duration // its clock was found to run ahead
 	Unguarded string        // why it has never told its run_id to the guard; "" if it has
 	Barred    string        // why it has no vote until its operator acts; "" if there is no such reason
+	Untracked error         // why it does not tell of flushes; nil if it does, or if the guard is off
 	LastGate  bool          // not a suspicion: its address has ?gate=last
 
 	// SentinelWait is how long the application's failover client waits for a silent Sentinel. It is 0 for other

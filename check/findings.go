@@ -64,6 +64,7 @@ var rules = []struct {
 	{code: "no-uptime", each: (*survey).noUptime},
 	{code: "forgets-on-restart", each: (*survey).forgetsOnRestart},
 	{code: "default-user-rights", each: (*survey).defaultUserRights},
+	{code: "misses-flushes", each: (*survey).missesFlushes},
 	{code: "vote-withheld", each: (*survey).voteWithheld},
 	{code: "restarted-recently", each: (*survey).restartedRecently},
 

@@ -349,6 +349,13 @@ var findingCases = map[string][]findingCase{
 		{name: "only a client was refused", spoil: replayed("aof_enabled:1\nunexpected_error_replies:0\nerrorstat_NOPERM:count=2\nredis_version:7.0.0")},
 		{name: "another error", spoil: replayed("aof_enabled:1\nunexpected_error_replies:2\nredis_version:7.0.0")},
 	},
+	"misses-flushes": {
+		{name: "denied", spoil: onNode(0, func(f *facts) {
+			f.seen.Untracked = wire.Error("NOPERM this user has no permissions to run the 'client|tracking' command")
+		}), want: []string{"warning misses-flushes 0"}},
+		{name: "not offered", spoil: onNode(0, func(f *facts) { f.seen.Untracked = errors.New("no") }), want: []string{"info misses-flushes 0"}},
+		{name: "unreachable", spoil: onNode(0, func(f *facts) { f.seen.Untracked, f.Err = errors.New("no"), errors.New("down") })},
+	},
 	"vote-withheld": {
 		{name: "barred", spoil: onNode(0, func(f *facts) { f.seen.Barred, f.RunID = noVote, unknown }), want: []string{"critical vote-withheld 0"}},
 		{name: "ahead", spoil: onNode(0, func(f *facts) { f.seen.RanAhead = 59 * time.Second }), want: []string{"warning vote-withheld 0"}},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/phrase"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // These rules are about restarts, and about the votes that the guard withholds.
@@ -72,6 +73,18 @@ func (s *survey) voteWithheld(f *facts) remark {
 			"unless a TTL was changed by hand", clock.Rounded(f.seen.RanAhead))
 	}
 	return remark{}
+}
+
+func (s *survey) missesFlushes(f *facts) remark {
+	const fact = "does not tell of a flush, so after FLUSHDB or FLUSHALL a holder goes on until its next renewal: "
+	switch why := f.seen.Untracked; {
+	case why == nil || f.Err != nil:
+		return remark{}
+	case wire.DeniesCommand(why):
+		return warning(fact + "add +client|tracking to the rights of its user, and restart the clients")
+	default:
+		return info(fact+"%s", oneLine(why.Error(), 300))
+	}
 }
 
 // youngAge is the uptime below which a node is reported. WithMaxTTL can raise it.

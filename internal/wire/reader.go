@@ -24,9 +24,10 @@ const (
 // can be understood.
 var ErrProtocol = errors.New("not the Redis protocol")
 
-// Reader reads the replies of a server (RESP2), one after the other. It keeps no more than the
+// Reader reads the replies of a server, one after the other. It keeps no more than the
 // bounds above, whatever the server sends. It reads strictly: after an invalid reply the connection
-// is of no more use.
+// is of no more use. Of RESP3 it knows pushes, and the forms that replies to our commands have: null,
+// verbatim text and maps. It returns those as RESP2 would have them.
 type Reader struct {
 	src     *bufio.Reader
 	list    []Value // of the latest reply
@@ -74,6 +75,10 @@ func (r *Reader) value(depth int) (Value, error) {
 		return Value{Kind: Status, Text: string(rest)}, nil
 	case '-':
 		return Value{Kind: Failure, Text: string(rest)}, nil
+	case '_':
+		if len(rest) == 0 {
+			return Value{}, nil
+		}
 	}
 	n, err := strconv.ParseInt(string(rest), 10, 64)
 	switch {
@@ -87,6 +92,15 @@ func (r *Reader) value(depth int) (Value, error) {
 		return r.bulk(int(n))
 	case kind == '*' && depth < maxNesting && n <= int64(r.entries):
 		return r.entriesOf(int(n), depth)
+	case kind == '%' && depth < maxNesting && 2*n <= int64(r.entries):
+		return r.entriesOf(2*int(n), depth)
+	case kind == '>' && depth == 0 && n <= int64(r.entries):
+		v, err := r.entriesOf(int(n), depth)
+		return Value{Kind: Push, List: v.List}, err
+	case kind == '=':
+		v, err := r.bulk(int(n))
+		v.Text = strings.TrimPrefix(v.Text, "txt:")
+		return v, err
 	}
 	return Value{}, fmt.Errorf("%w: %.40q", ErrProtocol, line)
 }

@@ -29,6 +29,10 @@ func TestRepliesAreReadAsTheyWereMeant(t *testing.T) {
 		"*-1\r\n":                  {},
 		"$0\r\n\r\n":               {Kind: Text},
 		"$4\r\na\r\nb\r\n":         {Kind: Text, Text: "a\r\nb"},
+		"_\r\n":                    {},
+		"=5\r\ntxt:a\r\n":          {Kind: Text, Text: "a"},
+		"%1\r\n+a\r\n:1\r\n":       {Kind: List, List: []Value{{Kind: Status, Text: "a"}, {Kind: Int, Int: 1}}},
+		">1\r\n:1\r\n":             {Kind: Push, List: []Value{{Kind: Int, Int: 1}}},
 		"*0\r\n":                   {Kind: List},
 		"*2\r\n:1\r\n*1\r\n$1\r\nx\r\n": {Kind: List, List: []Value{{Kind: Int, Int: 1}, {Kind: List,
 			List: []Value{{Kind: Text, Text: "x"}}}}},
@@ -37,11 +41,21 @@ func TestRepliesAreReadAsTheyWereMeant(t *testing.T) {
 	}
 }
 
+func TestOnlyAnInvalidationOfAllKeysTellsOfAFlush(t *testing.T) {
+	require.True(t, read(t, ">2\r\n$10\r\ninvalidate\r\n_\r\n").TellsOfFlush())
+	for _, stream := range []string{
+		">2\r\n+invalidate\r\n*1\r\n+key\r\n", ">2\r\n+moving\r\n_\r\n", ">1\r\n+invalidate\r\n", "*2\r\n+invalidate\r\n_\r\n",
+	} {
+		require.False(t, read(t, stream).TellsOfFlush(), "%q", stream)
+	}
+}
+
 func TestAnythingElseEndsTheConnection(t *testing.T) {
 	for _, stream := range []string{
 		"\r\n", "OK\r\n", "+OK\n", ":\r\n", ":1x\r\n", ":+1\r\n", ":9223372036854775808\r\n",
 		":-9223372036854775809\r\n",
-		"$-2\r\n", "$3\r\nabcd\r\n", "$2147483648\r\n", "*-2\r\n", "*1048577\r\n", "%1\r\n+a\r\n+b\r\n", "_\r\n",
+		"$-2\r\n", "$3\r\nabcd\r\n", "$2147483648\r\n", "*-2\r\n", "*1048577\r\n", "%524289\r\n", "_x\r\n", "#t\r\n",
+		"*1\r\n>0\r\n", ">1048577\r\n", "=-1\r\n", strings.Repeat("%1\r\n", 20),
 		strings.Repeat("*1\r\n", 20) + ":1\r\n", "+" + strings.Repeat("x", 3*maxLine),
 	} {
 		_, err := NewReader(strings.NewReader(stream)).Read()
@@ -96,6 +110,7 @@ func FuzzReader(f *testing.F) {
 	f.Add([]byte("*2\r\n$3\r\nabc\r\n:1\r\n+OK\r\n-ERR\r\n$-1\r\n"))
 	f.Add([]byte("*1048576\r\n$1073741824\r\n"))
 	f.Add([]byte("$1048576\r\n"))
+	f.Add([]byte("%1\r\n=5\r\ntxt:a\r\n_\r\n>2\r\n+invalidate\r\n_\r\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)

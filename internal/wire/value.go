@@ -13,12 +13,13 @@ import (
 type Kind uint8
 
 const (
-	Nil     Kind = iota // the null reply, of either form
+	Nil     Kind = iota // the null reply, of any form
 	Int                 // :1
 	Text                // $2 ..
 	Status              // +OK
 	Failure             // -ERR ..
 	List                // *2 ..
+	Push                // >2 .., which answers no command
 )
 
 // Value is one reply of a server. Only the fields of its Kind are set.
@@ -26,7 +27,7 @@ type Value struct {
 	Kind Kind
 	Int  int64
 	Text string  // of a Text, Status or Failure
-	List []Value // of a List
+	List []Value // of a List or a Push
 }
 
 // Error is an error from a server: "OOM command not allowed …". The method RedisError also makes it
@@ -61,6 +62,11 @@ func (v Value) Err() error {
 		return Error(strings.ToValidUTF8(v.Text[:maxTold], "") + "…")
 	}
 	return Error(v.Text)
+}
+
+// TellsOfFlush reports whether v is the push by which a server tells a tracking connection of FLUSHDB or FLUSHALL.
+func (v Value) TellsOfFlush() bool {
+	return v.Kind == Push && len(v.List) == 2 && v.List[0].Text == "invalidate" && v.List[1].Kind == Nil
 }
 
 // Clone returns a reply that stays valid after the next [Reader.Read].
@@ -126,7 +132,7 @@ func (v Value) String() string {
 	switch v.Kind {
 	case Nil:
 		return "null"
-	case List:
+	case List, Push:
 		return fmt.Sprint(v.List)
 	case Int:
 		return fmt.Sprint(v.Int)

@@ -10,6 +10,6 @@
 // case there, and its text in [Standing.Err].
 //
 // The rules are the pure functions of age.go. A Cluster also has a vote on the slots that have lost no keys
-// (cluster.go). [Guard] keeps what the rules need, and is safe for concurrent use. The package does no I/O and reads
-// no clock.
+// (cluster.go), and a flush pauses a node for a moment (flush.go). [Guard] keeps what the rules need, and is safe for
+// concurrent use. The package does no I/O and reads no clock.
 package guard

@@ -20,8 +20,9 @@ type Guard struct {
 	heard  []atomic.Int64  // by node, since opened: when the latest answered command was sent
 	slots  []slotdate.Book // by node; only a Cluster has dates
 
-	memory  []eviction.Book         // by node
-	denials []atomic.Pointer[error] // by node
+	memory  []eviction.Book                 // by node
+	denials []atomic.Pointer[error]         // by node
+	flushed []atomic.Pointer[clock.Instant] // by node: when its latest pause for a flush began
 
 	mu    sync.Mutex
 	nodes atomic.Pointer[[]Identity] // read without mu, replaced under it
@@ -30,7 +31,7 @@ type Guard struct {
 // New makes the guard of nodes with these names.
 func New(s Settings, names []string, now clock.Instant) *Guard {
 	g := &Guard{Settings: s, names: names, opened: now, heard: make([]atomic.Int64, len(names))}
-	g.slots = make([]slotdate.Book, len(names))
+	g.slots, g.flushed = make([]slotdate.Book, len(names)), make([]atomic.Pointer[clock.Instant], len(names))
 	g.memory, g.denials = make([]eviction.Book, len(names)), make([]atomic.Pointer[error], len(names))
 	g.nodes.Store(new(make([]Identity, len(names))))
 	return g
@@ -74,11 +75,11 @@ func (g *Guard) Met(node int, s wire.Identity, sent, now clock.Instant) (started
 	return started
 }
 
-// Opens returns when the brief pauses end, or have ended, for which every call waits: those of Brief and of declared nodes, and
-// the wait for proof that a failover has lost nothing. Without such a pause, the result is long ago.
+// Opens returns when the brief pauses end, or have ended, for which every call waits: those of Brief, of declared nodes and of
+// flushes, and the wait for proof that a failover has lost nothing. Without such a pause, the result is long ago.
 func (g *Guard) Opens(r Request, now clock.Instant) (opens clock.Instant) {
 	for i := range g.names {
-		opens = clock.Later(opens, g.proofDue(i, r))
+		opens = clock.Later(opens, clock.Later(g.proofDue(i, r), g.flushPauseEnd(i)))
 		if n := g.Identity(i).atBest(); g.isBrief(&n, r) && !g.Strict && n.Runs > 0 && !n.loading {
 			opens = clock.Later(opens, now.Add(g.pause(i, &n, r, now)))
 		}

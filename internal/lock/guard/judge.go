@@ -26,6 +26,7 @@ const (
 	Loading  // it is young, and still loading its data
 	Young    // it has started, or taken another server's place, too recently
 	Settling // it may have been promoted too recently, although this Locker has not seen it change
+	Flushed  // it has just flushed one of its databases
 
 	Votes
 )
@@ -76,6 +77,8 @@ func (g *Guard) Judge(node int, r Request, now clock.Instant) Standing {
 	switch {
 	case n.Silent:
 		s.Reason = Silent
+	case s.Left <= 0 && !g.flushPauseEnd(node).Over(now):
+		s.Reason, s.Left = Flushed, g.flushPauseEnd(node).Left(now)
 	case s.Left <= 0:
 		s.Reason = Votes
 	case n.loading:
@@ -118,6 +121,8 @@ func (s Standing) whyWithheld() error {
 		return ErrSilent
 	case s.Reason == Loading:
 		return ErrLoading
+	case s.Reason == Flushed:
+		return fmt.Errorf("a database of it was just flushed, so its vote counts in %v, when holders have noticed", clock.Rounded(s.Left))
 	case s.Reason == Settling:
 		text, since = "may have failed over %v ago, vote withheld for %v", clock.Earlier(n.promoted, s.now)
 	case n.isCluster() && n.Runs > 1:

@@ -30,9 +30,9 @@ func (g Grants) Overrule(cause error) *Failure {
 // Begin marks the lease as held, with a validity that ends at until. It fails if that instant has passed, or the nodes
 // have been shut down.
 //
-// Normally Begin sends nothing. But if a connection that carried a grant has ended, or the nodes have stored different
-// fences, the grants are not enough. Failing would let a rival take the key, so Begin confirms the token in another
-// round instead. The confirmation takes up to a node timeout, and stops when ctx ends.
+// Normally Begin sends nothing. But if a connection that carried a grant has ended, a node has told of a flush, or the
+// nodes have stored different fences, the grants are not enough. Failing would let a rival take the key, so Begin confirms
+// the token in another round instead. The confirmation takes up to a node timeout, and stops when ctx ends.
 func (l *Lease) Begin(ctx context.Context, grants Grants, until clock.Instant) *Failure {
 	first := grants.operation
 	if l.chooseFence(ctx, first.fences) {
@@ -87,7 +87,7 @@ func (l *Lease) accept(x *operation, until clock.Instant) (err error) {
 	// voids the node's vote, and a later one starts a restore, which finds the lease in the table.
 	case !l.table.add(l):
 		err = nodeset.ErrClosed
-	case !x.stands(now):
+	case !x.stands(now), x.cmd.effect == takes && x.hasMissedNotice():
 		l.table.remove(l)
 		err = round.ErrStale
 	}
@@ -98,6 +98,9 @@ func (l *Lease) accept(x *operation, until clock.Instant) (err error) {
 	l.planRenewal(l.start, l.ttl)
 	l.stage = held
 	l.startTimer(now)
+	if x.hasMissedNotice() { // to confirm once more could go on for ever, if a distant node keeps flushing
+		l.table.spawn(func() { l.table.lookAgain(l.table.look([]*Lease{l})) })
+	}
 	if len(l.places) > 0 {
 		l.table.cfg.Lines.Hold(l.places, l.Token(), l.Permit())
 	}

@@ -36,6 +36,7 @@
 //	backlog       the leases that still have to be restored on one node
 //	lost time     how much sooner a key expires than our clock predicts, as after a pause of this machine
 //	verify        to ask the nodes how long they keep a token, and shorten the validity to match; doubtClock verifies all leases
+//	look          to ask the nodes after a flush whether they still have a token
 //
 // A lease is dropped if it was lost or its takeover has failed, so that its keys are left to expire. It is kept if its release has
 // left a hold, freed if the nodes must delete its token, and detached if its keys stay for another process to resume.
@@ -54,7 +55,7 @@
 // release.go are the three operations. operation.go has the code that their rounds share, which reads the replies
 // (command.go) and updates the state. begin.go makes a lease held, and end.go ends it.
 //
-// The rest can wait: restarts (restore.go, gap.go, backlog.go, heal.go, runcheck.go), clocks (losttime.go, verify.go),
-// waiters (route.go, handover.go), and the options (timer.go, autorenew.go, fence.go, minhold.go, resume.go,
-// reader.go).
+// The rest can wait: restarts (restore.go, gap.go, backlog.go, heal.go, runcheck.go), flushes (flush.go), clocks
+// (losttime.go, verify.go), waiters (route.go, handover.go), and the options (timer.go, autorenew.go, fence.go,
+// minhold.go, resume.go, reader.go).
 package lease

@@ -26,6 +26,8 @@ type operation struct {
 	args  []any         // the command's arguments; nil if they are built only when a call is sent
 	ttl   time.Duration // the TTL that the command sets; 0 for a release that leaves no hold
 
+	notices uint32 // of the table, when the round began
+
 	caller context.Context // the caller's ctx, whose values the client's hooks may read; set before the first send
 
 	// Guarded by lease.mu.
@@ -46,7 +48,7 @@ type kind interface {
 // overtake the new calls. The caller holds l.mu.
 func (x *operation) begin(l *Lease, k kind, cmd *command, start clock.Instant, ttl time.Duration) {
 	x.lease, x.kind = l, k
-	x.cmd, x.ttl = cmd, ttl
+	x.cmd, x.ttl, x.notices = cmd, ttl, l.table.notices.Load()
 	isRelease := cmd.op == OpRelease
 	l.table.rounds.Begin(&x.round, round.Spec{
 		Mutex: &l.mu, Owner: k, Start: start, MustArrive: isRelease,
@@ -107,7 +109,7 @@ func (x *operation) withheld(i int) (why error) {
 		if standing.IsPause() { // the node was too young to vote when the round began, but may be old enough by now
 			standing = g.Judge(i, request, l.nodes.Now())
 		}
-		if why = standing.Err(); !standing.IsWithheld() {
+		if why = standing.Err(); !standing.IsWithheld() || standing.Reason == guard.Flushed { // a flush must raise no alert
 			return why
 		}
 	case x.cmd == resumeCmd && g.StartedSince(i, l.start): // Resume continues a lease, so earlier restarts do not matter
@@ -127,7 +129,7 @@ func (x *operation) read(i int, cmd *command, from *node.Answer) answer {
 	return cmd.answerTo(from, len(x.lease.keys))
 }
 
-// checkGrant turns a grant for an acquire into a failure if node i may have restarted too recently, or is about to evict.
+// checkGrant turns a grant for an acquire into a failure if node i may have lost keys too recently, or is about to evict.
 func (x *operation) checkGrant(i int, a *answer, identified bool) {
 	if a.vote != round.Granted || x.cmd.class != node.Acquire {
 		return
@@ -136,6 +138,8 @@ func (x *operation) checkGrant(i int, a *answer, identified bool) {
 	case !identified:
 		a.err = cmp.Or(x.lease.nodes.Guard.Denial(i), errUnidentified)
 	case x.round.IsStale(i): // the node has disconnected or restarted since the call was sent, so check its age again
+		a.err = x.withheld(i)
+	case x.hasMissedNotice(): // the key may be free only because of a flush
 		a.err = x.withheld(i)
 	case x.lease.nodes.Node(i).IsCluster(): // the call may have followed a slot that has lost its date, so check again
 		a.err = x.withheld(i)

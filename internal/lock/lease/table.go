@@ -71,6 +71,9 @@ type Table struct {
 	// allocates.
 	acquisitions, deletions sync.Pool
 
+	flushes []flushes     // by node
+	notices atomic.Uint32 // how often any node may have been flushed
+
 	kept         atomic.Int32 // how many leases in the table are released, but within MinHold
 	hasCopies    atomic.Bool  // set for good once handles may share a token; a release then ends the other handles too
 	hasLeftLines atomic.Bool  // LeaveLines has been called, so local callers may wait at a gate for a local lease; never reset
@@ -87,13 +90,17 @@ type Table struct {
 type entry struct{ key, token string }
 
 func NewTable(nodes *nodeset.Set, cfg Config) *Table {
-	return &Table{
+	t := &Table{
 		cfg: cfg, nodes: nodes, rounds: round.NewRunner(nodes),
 		renewals: pacer.NewRenewals(nodes.Now,
 			func(l *Lease) *int32 { return &l.renewal.position },
 			func(l *Lease) { go l.autoRenew() }),
-		leases: make(map[string]*Lease), copies: make(map[entry][]*Lease),
+		leases: make(map[string]*Lease), copies: make(map[entry][]*Lease), flushes: make([]flushes, nodes.Len()),
 	}
+	for i := range t.flushes {
+		t.flushes[i].looking = make(chan struct{}, 1)
+	}
+	return t
 }
 
 // StoredKeys returns keys as the nodes have them, with the prefix and sorted. Sorting makes callers with the same

@@ -107,6 +107,17 @@ func (s *Set) InspectAs(ctx context.Context, key, token string) (Readings, error
 	return all[0], nil
 }
 
+// InspectEach asks for n keys, each for the holder of a token. After each answer it calls heed with all readings of that key. It returns
+// when heed returns true, at a short timeout, or after Shutdown.
+func (s *Set) InspectEach(n int, keyOf func(i int) (key, token string), heed func(i int, readings []wire.Reading) (enough bool)) {
+	commands := make([][]any, n)
+	for i := range commands {
+		key, token := keyOf(i)
+		commands[i] = wire.InspectArgs(s.cfg.Scripts.Inspect, key, token)
+	}
+	_, _ = s.inspect(s.ctx, commands, s.TimeToVerify(), func(all []Readings, i int) bool { return heed(i, all[i].ByNode) }, false)
+}
+
 func (s *Set) inspect(
 	ctx context.Context, commands [][]any, timeout time.Duration, enough func(all []Readings, latest int) bool, isUrgent bool,
 ) ([]Readings, error) {

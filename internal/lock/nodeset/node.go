@@ -108,6 +108,12 @@ func newNode(s *Set, i int, e transport.Endpoint) *Node {
 		return told, nil
 	}
 	n.hooks.Introduced = s.endFirstContact
+	n.hooks.Flushed = func(isCertain bool) {
+		if isCertain {
+			s.Guard.Flushed(i, s.Now())
+		}
+		n.hooks.Emptied()
+	}
 	n.Node = e.NewNode(s.ctx, options, s.cfg.Channel, n.hooks.Hooks)
 	return n
 }

@@ -38,9 +38,10 @@ type Config struct {
 // Hooks report what happens to one node. Each is called on the goroutine of the event, without a mutex held. Only Paid
 // and Sent may be nil.
 type Hooks struct {
-	transport.Hooks // the Set overwrites the hooks Met and Introduced with its own functions
+	transport.Hooks // the Set overwrites the hooks Met, Introduced and Flushed with its own functions
 
 	Started func(run int32) // the node has reported its first run_id, or a new run_id; run counts its runs
+	Emptied func()          // the node may have been flushed; must not block
 }
 
 // Set is the nodes of one Locker. Its exported fields are never reassigned.

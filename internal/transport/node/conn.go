@@ -44,13 +44,14 @@ type conn struct {
 	probedAt   clock.Instant // see probeWrites
 
 	// These belong to the worker.
-	out          encoder
-	isLent       bool         // a caller stands in for the worker
-	asked        pulse.Moment // for the identity, the last time
-	askedRole    clock.Instant
-	askedCounts  clock.Instant // see [Router.Probe]
-	deadline     time.Time     // for writes, as the worker has last set it
-	stalledUntil clock.Instant // the end of the latest stall; zero if there was none
+	out             encoder
+	hasAskedToTrack bool
+	isLent          bool         // a caller stands in for the worker
+	asked           pulse.Moment // for the identity, the last time
+	askedRole       clock.Instant
+	askedCounts     clock.Instant // see [Router.Probe]
+	deadline        time.Time     // for writes, as the worker has last set it
+	stalledUntil    clock.Instant // the end of the latest stall; zero if there was none
 
 	mu         sync.Mutex
 	batches    fifo[*batch] // written, and not fully answered

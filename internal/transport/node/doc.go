@@ -104,6 +104,7 @@
 // who it is, debt.go repeats releases, late.go is about commands that outlive their connection, and health.go says if the node is up.
 //
 // The rest can wait. loan.go lets a lone caller write and read for itself, and rewrite.go sends a command again in another form.
+// flushes.go has the server tell of FLUSHDB and FLUSHALL.
 // bridge.go and overlap.go send pipelines, lane.go and suspects.go are about the client's hooks, track.go follows a client or a
 // host name to another server, member.go serves a Cluster, and ping.go serves Ping.
 package node

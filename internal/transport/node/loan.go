@@ -107,11 +107,11 @@ func (w *worker) lend(c *conn) {
 	}
 	_ = c.socket.SetReadDeadline(time.Unix(1, 0))
 	<-w.loan
-	_ = c.socket.SetReadDeadline(time.Time{})
 	c.isLent = false
-	hasStrayBytes := c.first() == nil && !c.isQuiet() // or the server has hung up
-	c.rests <- struct{}{}
-	if hasStrayBytes {
-		c.drain()
+	for c.first() == nil && !c.isQuiet() && c.state().err == nil { // anything but a push ends the connection
+		_ = c.socket.SetReadDeadline(time.Now().Add(w.Pulse.Allow(pulse.Period)))
+		c.readReply()
 	}
+	_ = c.socket.SetReadDeadline(time.Time{})
+	c.rests <- struct{}{}
 }

@@ -57,7 +57,7 @@ type Options struct {
 }
 
 // Hooks report events, on the goroutine of the event and without a lock held. Sent and Paid may be nil, and so may Met for a
-// member of a Cluster.
+// member of a Cluster, and Flushed if the server offers no tracking.
 type Hooks struct {
 	// Met gets who the server is, and when it was asked. It returns false if the server cannot say that now. Then the
 	// server's replies are not Known, and it is asked again. The identity tells of loading only after a greeting, and while
@@ -76,6 +76,10 @@ type Hooks struct {
 	Moved      func(host string) // the node has left its server, because this name leads to another
 	Paid       func(key string)  // the server has paid a debt
 
+	// Flushed says that the server has flushed one of its databases, before any later reply is delivered. If isCertain is false, it
+	// only may have done so while the node had no connection. Flushed must not block.
+	Flushed func(isCertain bool)
+
 	// Sent reports a batch of calls. err is nil if it was answered, else the reason why not.
 	Sent func(calls int, elapsed time.Duration, err error)
 }
@@ -88,6 +92,7 @@ type Node struct {
 	client   *opaque.Client // with Over and Beside
 	tracker  *tracker       // with Beside
 	suspects suspects       // with a bridge; see lane.go
+	tracking tracking       // see flushes.go
 
 	promotions handshake.Promotions
 	dating     sync.WaitGroup // the goroutines of promotions.CatchUp
@@ -348,6 +353,7 @@ type Stats struct {
 	Queued    int
 	Debts     int
 	Carried   uint64 // calls whose callers have written them and read their replies
+	Untracked error  // why the node is not told of flushes, or nil
 
 	Primaries []error // why each primary of a Cluster is not up; those that are up are left out
 }
@@ -357,7 +363,7 @@ func (n *Node) Stats() Stats {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	s := Stats{Fault: n.fault, Refusing: n.Refusal(), RoundTrip: n.RoundTrip(), Queued: n.queue.len()}
-	s.Carried = n.carried.Load()
+	s.Carried, s.Untracked = n.carried.Load(), n.whyUntracked()
 	s.Overdue = n.age(n.Pulse.Now()) >= n.Timeout
 	s.Debts = n.ledger.len() + n.ledger.out + n.holds.len() + n.holds.out
 	if n.fault != nil {

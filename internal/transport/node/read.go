@@ -51,9 +51,13 @@ func (c *conn) read(done func()) {
 	}
 }
 
-// readReply reads one reply from the socket, and delivers it. If that fails, it ends the connection, and returns false.
+// readReply reads one reply or push from the socket, and delivers it. If that fails, it ends the connection, and returns false.
 func (c *conn) readReply() bool {
 	v, err := c.replies.Read()
+	if err == nil && v.Kind == wire.Push {
+		c.heedPush(v)
+		return true
+	}
 	if err == nil && c.batch == nil {
 		if c.batch = c.first(); c.batch == nil {
 			err = unasked(v)

@@ -223,6 +223,9 @@ func (w *worker) begin(c *conn) state {
 	}
 	w.clusterMember.Store(c.greeting.Identity.Mode == wire.ClusterMode)
 	c.noteMemory(c.greeting.Info)
+	if w.Router == nil {
+		w.OfferTracking(c.greeting.Info)
+	}
 	c.askedRole = c.asked.Clock
 	w.measured(c.greeting.RoundTrip)
 	w.goUp()

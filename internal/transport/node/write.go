@@ -14,6 +14,7 @@ func (c *conn) prepare(calls []*Call, rewrites bool, now pulse.Moment) {
 	if auth := c.login.TakeAuth(); auth != nil {
 		c.out.addOwn(auth, func(Answer) {}) // if it fails, so do the calls that need it
 	}
+	c.askToTrack()
 	if c.needsInfo(calls, rewrites, now) {
 		c.askInfo(calls, now)
 	}

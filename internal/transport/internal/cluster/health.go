@@ -153,6 +153,7 @@ func (c *Cluster) Stats() node.Stats {
 		s.Queued += own.Queued
 		s.Debts += own.Debts
 		s.Carried += own.Carried
+		s.Untracked = cmp.Or(s.Untracked, p.member.blame(own.Untracked))
 		s.Overdue, s.DownFor = s.Overdue && own.Overdue, min(s.DownFor, own.DownFor)
 		if err := p.member.node.Health(); err != nil {
 			s.Primaries = append(s.Primaries, p.member.blame(err))

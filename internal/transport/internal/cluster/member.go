@@ -72,6 +72,11 @@ func (c *Cluster) newMember(addr string) *member {
 	o.Hooks.Changed = func(error, time.Duration) { c.rouse() }
 	o.Hooks.Down = c.rouse
 	o.Hooks.Log = m.log
+	o.Hooks.Flushed = func(isCertain bool) {
+		if told, _ := m.known(); !told.isReplica {
+			c.Hooks.Flushed(isCertain)
+		}
+	}
 	o.Explain = func(err error) error {
 		if c.Explain != nil {
 			err = c.Explain(err)

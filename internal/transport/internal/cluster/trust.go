@@ -148,6 +148,7 @@ func (m *member) admit(r *report) {
 	defer t.mu.Unlock()
 	t.admitted, t.counts, t.confirmed = termOf(&r.id), slotdate.ReadServer(r.info), clock.Later(t.confirmed, r.sent)
 	m.setUnfit(nil)
+	m.node.OfferTracking(r.info)
 	m.open(t.told == t.admitted)
 }
 
