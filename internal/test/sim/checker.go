@@ -58,6 +58,8 @@ const (
 
 	OthersAreSpared Rule = "OthersAreSpared" // while a hook refuses some keys, calls for other keys succeed and their locks stay
 	DebtsEnd        Rule = "DebtsEnd"        // … and the refused keys are not sent any more once they have expired
+
+	FlushIsNoticed Rule = "FlushIsNoticed" // a lock ends with ErrLost within episode.lookLimit once a flush has taken it from a quorum
 )
 
 // Violation is a rule that was broken.

@@ -66,12 +66,18 @@
 //	stale declaration    declared nodes restart under such a holder, and load the former declaration from a snapshot
 //	lossy failover       old replicas that lack the key of such a holder take over, and new processes ask for it (failover.go)
 //	lone caller          two processes carry their own calls to a single node, which restarts (lonecaller.go)
+//	flush                nodes are flushed under a live holder, and a running rival asks for its key (flush.go)
 //
 // Half of the seeds play these episodes under GuardBrief, where a restore races with the rivals: both kinds of power
 // cuts, stale snapshots, readiness probe, hidden restart, full socket and stopped holder.
 //
 // In "faulty gate" and "refused writes" a node may also be full, load its data or have dead tokens under the keys
 // (refusal.go).
+//
+// Only the nodes of "flush" offer CLIENT TRACKING, so no locker is told of a flush among the random faults. In half of
+// these episodes a minority or another database is flushed first, which must cost no lock and fail no call. Then a quorum
+// is flushed, together or one node after another, and the holder must end with ErrLost within a few round trips. It must
+// do so even if it loses its connections instead of getting the notices.
 //
 // In "schedule" and "leaders", the lockers are at different distances, and a minority of the nodes is down, hung,
 // slow, cut off or restarted without its data (minority.go).
@@ -105,6 +111,8 @@
 //
 //   - Nodes lose keys without a restart, or without the restart guard. Two lockers may hold a key
 //     only if enough nodes have lost a token: one for a lock on a bare quorum, more for the others.
+//   - A quorum is flushed and tells of it. A running rival may overlap with the holder only if the rival has lost the
+//     notice, or the holder is too far away to look for its key within 100 ms.
 //   - One locker has a wrong list of nodes. Two lockers may hold a key only if their lists have
 //     quorums without a common node.
 //   - A quorum loses its fence numbers. Then the next fence need not be larger.

@@ -78,6 +78,7 @@ var extraPlots = []plot{
 	{"stale declaration", 30, (*plan).startAnew, (*episode).staleDeclaration},
 	{"lossy failover", 50, (*plan).onePermit, (*episode).lossyFailover},
 	{"lone caller", 50, (*plan).nearAndAlone, (*episode).loneCaller},
+	{"flush", 100, (*plan).offerTracking, (*episode).flush},
 }
 
 // drawPlots draws the plot of a seed and its extra plots, unless part names one of them.

@@ -38,6 +38,9 @@ func (n *node) info(sections []string) any {
 	if len(sections) == 0 || sections[0] == "default" || sections[0] == "replication" {
 		text += n.replication()
 	}
+	if n.offersTracking && (len(sections) == 0 || sections[0] == "default") {
+		text += "tracking_clients:0\r\n"
+	}
 	switch n.report {
 	case noRunID:
 		return text

@@ -50,7 +50,8 @@ type node struct {
 	written   bool      // the present command has written something
 	report    report
 
-	isPromoted bool // it was a replica
+	isPromoted     bool // it was a replica
+	offersTracking bool // it tells of flushes (flush.go)
 
 	subscribers map[string][]*session // by channel
 	published   []wakeUp              // by the present command
@@ -200,6 +201,11 @@ func (n *node) run(s *session, args []string) words.Value {
 	}
 	if n.lacksRoomFor(args[0]) {
 		return s.reply(valueOf(outOfMemory))
+	}
+	if n.offersTracking {
+		if reply, ok := s.track(args); ok {
+			return reply
+		}
 	}
 	switch strings.ToUpper(args[0]) {
 	case "INFO":

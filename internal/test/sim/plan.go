@@ -53,6 +53,7 @@ type plan struct {
 	brief       bool            // GuardBrief instead of GuardAuto; only in episodes
 	unlimited   bool            // no WithMaxTTL, so that a MinHold can outlast the guard window
 	modern      bool            // the nodes tell server_time_usec, as from Redis 7 on
+	tracking    bool            // the nodes offer CLIENT TRACKING; only in an episode
 	staged      bool            // the plan of an episode
 	reach       time.Duration   // how far a locker may be from the nodes; 0: all are near
 	distances   []time.Duration // by locker, one way; nil: drawn up to reach

@@ -18,9 +18,11 @@ type session struct {
 	peer *server.Peer
 
 	// Guarded by node.mu.
-	in       []byte
-	dead     bool
-	channels []string // that it has subscribed to
+	in         []byte
+	dead       bool
+	channels   []string // that it has subscribed to
+	hasResp3   bool
+	isTracking bool
 
 	mu        sync.Mutex
 	out       []byte

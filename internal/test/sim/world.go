@@ -38,6 +38,7 @@ func newWorld(p plan, s Settings, log *eventLog) *world {
 		clock := nodeClock{time.Now(), time.Duration(rng.Int64N(int64(time.Hour))), p.rates[i]}
 		n := newNode(i, log, clock, age)
 		n.modern = p.modern
+		n.offersTracking = p.tracking
 		n.observer = w.executed
 		w.nodes = append(w.nodes, n)
 	}
