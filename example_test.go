@@ -539,6 +539,7 @@ func ExampleLocker_Check() {
 	// Output:
 	// critical no-run-id
 	// info single-node
+	// info misses-flushes
 	// fit for locks: false
 }
 

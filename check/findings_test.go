@@ -354,7 +354,9 @@ var findingCases = map[string][]findingCase{
 			f.seen.Untracked = wire.Error("NOPERM this user has no permissions to run the 'client|tracking' command")
 		}), want: []string{"warning misses-flushes 0"}},
 		{name: "not offered", spoil: onNode(0, func(f *facts) { f.seen.Untracked = errors.New("no") }), want: []string{"info misses-flushes 0"}},
-		{name: "unreachable", spoil: onNode(0, func(f *facts) { f.seen.Untracked, f.Err = errors.New("no"), errors.New("down") })},
+		{name: "unreachable", spoil: onNode(0, func(f *facts) { f.seen.Untracked, f.Err = errors.New("no"), errors.New("down") }),
+			want: []string{"warning unreachable 0"}},
+		{name: "tracked", spoil: func(*survey) {}},
 	},
 	"vote-withheld": {
 		{name: "barred", spoil: onNode(0, func(f *facts) { f.seen.Barred, f.RunID = noVote, unknown }), want: []string{"critical vote-withheld 0"}},

@@ -33,6 +33,7 @@ type Commander interface {
 	RefreshRole()    // the server is asked for its role and code, unless it was within the last second
 	Ended() uint32   // how many connections have ended or stalled; once it grows, or node.Answer.Via ends, earlier votes must not count
 	Opaque() bool    // a go-redis client hides its connections, so the server may restart without a change in [Commander.Ended]
+	IsReplica() bool // the server has said so, and may lack keys that its primary has
 	IsCluster() bool // the node is a Cluster, so one key can fail or be lost while keys on other shards work
 
 	Introduced() bool               // the first attempt to connect is over, successful or not

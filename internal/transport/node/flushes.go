@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -12,8 +13,6 @@ import (
 
 // A server tells each tracking connection of FLUSHDB and FLUSHALL, without naming the database. With OPTIN it tracks no key, so
 // that costs an acquire nothing. The commands for it lead a socket's first batch, so no key is stored before they have run.
-
-var trackingCommands = [][]any{{"hello", 3}, {"client", "tracking", "on", "optin"}}
 
 // tracking is what the server has said to those commands.
 type tracking struct {
@@ -34,6 +33,7 @@ func (n *Node) OfferTracking(info string) {
 var (
 	errHidden     = errors.New("its client hides its connections")
 	errNoTracking = errors.New("it does not offer CLIENT TRACKING")
+	errNoRESP3    = errors.New("it does not answer HELLO 3 with RESP3")
 )
 
 // whyUntracked returns why the node is not told of flushes, or nil.
@@ -50,7 +50,7 @@ func (n *Node) whyUntracked() error {
 	return t.refusal
 }
 
-// askToTrack adds trackingCommands to the batch, once for each socket.
+// askToTrack adds the commands for tracking to the batch, once for each socket.
 func (c *conn) askToTrack() {
 	t := &c.node.tracking
 	if c.hasAskedToTrack || c.bridge != nil || !t.isOffered.Load() {
@@ -60,14 +60,32 @@ func (c *conn) askToTrack() {
 	if !t.mayAsk(c.runID()) {
 		return
 	}
-	collect := gather(len(trackingCommands), func(replies []wire.Value, err error) {
-		if t.note(cmp.Or(replies[0].Err(), replies[1].Err()), err) {
-			c.node.Hooks.Flushed(false) // a notice may have been lost with the former socket
+	var denial error
+	c.out.addOwn([]any{"hello", 3}, func(a Answer) {
+		if a.Err == nil {
+			denial = c.judgeHello(a.Reply)
 		}
 	})
-	for i, args := range trackingCommands {
-		c.out.addOwn(args, collect(i))
+	c.out.addOwn([]any{"client", "tracking", "on", "optin"}, func(a Answer) {
+		if t.note(cmp.Or(denial, a.Reply.Err()), a.Err) {
+			c.tellOfFlush(false) // a notice may have been lost with the former socket
+		}
+	})
+}
+
+// judgeHello returns why a reply to HELLO 3 is no agreement. If a proxy has dropped that command, each call would get the reply
+// to the next, which could be a grant. So a reply of another shape ends the connection.
+func (c *conn) judgeHello(reply wire.Value) error {
+	at := slices.IndexFunc(reply.List, func(v wire.Value) bool { return v.Text == "proto" })
+	switch {
+	case reply.Kind == wire.Failure:
+		return reply.Err()
+	case at < 0 || at+1 == len(reply.List):
+		c.leave(errNoRESP3)
+	case reply.List[at+1].Int == 3:
+		return nil
 	}
+	return errNoRESP3
 }
 
 func (t *tracking) mayAsk(run string) bool {
@@ -97,9 +115,12 @@ func (t *tracking) note(denial, silence error) (isAgain bool) {
 	return isAgain
 }
 
-// heedPush takes a message that answers no command. A replica also tells of a flush at each full synchronization.
-func (c *conn) heedPush(v wire.Value) {
-	if v.TellsOfFlush() && c.node.Hooks.Flushed != nil && !c.node.replica.Load() {
-		c.node.Hooks.Flushed(true)
+// tellOfFlush calls Hooks.Flushed, unless the server is a replica, which empties itself for each full synchronization.
+func (c *conn) tellOfFlush(isCertain bool) {
+	if n := c.node; n.Hooks.Flushed != nil && !n.IsReplica() {
+		n.Hooks.Flushed(isCertain)
 	}
 }
+
+// IsReplica reports whether the server has said that it is one.
+func (n *Node) IsReplica() bool { return n.replica.Load() }

@@ -56,8 +56,8 @@ type Options struct {
 	OnlyAsks bool   // the node is a member's spare, and gets no script
 }
 
-// Hooks report events, on the goroutine of the event and without a lock held. Sent and Paid may be nil, and so may Met for a
-// member of a Cluster, and Flushed if the server offers no tracking.
+// Hooks report events, on the goroutine of the event and without a lock held. Flushed, Sent and Paid may be nil, and so may Met for a
+// member of a Cluster.
 type Hooks struct {
 	// Met gets who the server is, and when it was asked. It returns false if the server cannot say that now. Then the
 	// server's replies are not Known, and it is asked again. The identity tells of loading only after a greeting, and while

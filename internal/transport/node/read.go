@@ -55,7 +55,9 @@ func (c *conn) read(done func()) {
 func (c *conn) readReply() bool {
 	v, err := c.replies.Read()
 	if err == nil && v.Kind == wire.Push {
-		c.heedPush(v)
+		if v.TellsOfFlush() {
+			c.tellOfFlush(true)
+		}
 		return true
 	}
 	if err == nil && c.batch == nil {

@@ -1,7 +1,8 @@
 -- The script inspect returns who holds a key, and changes nothing. The side keys, which store the fence and the
--- readers, are not in KEYS. A command that needs more permissions than locking does may fail without ending the script.
+-- readers, are not in KEYS, unless a reader asks. A command that needs more permissions than locking does may fail without
+-- ending the script.
 local key = KEYS[1]
-local fenceKey, readersKey = ARGV[1], ARGV[2]
+local fenceKey, readersKey = ARGV[1], KEYS[2] or ARGV[2]
 local onlyReader = ARGV[3] -- the token of the only reader to list, or '' for all
 
 -- The script returns one of these lists:

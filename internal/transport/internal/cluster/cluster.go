@@ -250,6 +250,9 @@ func (c *Cluster) Introduced() bool { return c.isIntroduced.Load() }
 // IsCluster returns true.
 func (*Cluster) IsCluster() bool { return true }
 
+// IsReplica returns false, because only primaries get calls.
+func (*Cluster) IsReplica() bool { return false }
+
 // Opaque returns false, because each member sees its connections end.
 func (*Cluster) Opaque() bool { return false }
 
