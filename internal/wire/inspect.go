@@ -35,12 +35,9 @@ func (r Reading) As(reader string) Reading {
 
 // InspectArgs asks who holds a key. Unless reader is "", the reply leaves out all other readers. The side keys are
 // not among the KEYS, because a server checks the rights to all KEYS first. So a user without rights to them can
-// still inspect the key. But a reader has the right to its set, and must declare it, or a hook would not rename it.
+// still inspect the key. The last argument shows the script what a hook has put around the key.
 func InspectArgs(s Script, key, reader string) []any {
-	if IsReader(reader) {
-		return []any{"evalsha", s.SHA, 2, key, ReadersName(key), FenceName(key), "", reader}
-	}
-	return []any{"evalsha", s.SHA, 1, key, FenceName(key), ReadersName(key), reader}
+	return []any{"evalsha", s.SHA, 1, key, FenceName(key), ReadersName(key), reader, key}
 }
 
 // ReadInspection reads the reply to InspectArgs. err is not nil if there is none.

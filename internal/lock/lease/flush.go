@@ -115,12 +115,11 @@ func (t *Table) inspect(leases []*Lease, heed func(i int, readings []wire.Readin
 }
 
 // endIfGone ends the lease if a quorum lacks its token, by readings that were asked for at start. It returns false if that
-// depends on a node that has not answered, or only as a replica. A node that has restarted does not count, because
-// the token is restored there.
+// depends on a node that has not answered. A node that has restarted does not count, because the token is restored there.
 func (l *Lease) endIfGone(readings []wire.Reading, start clock.Instant) (isSettled bool) {
 	var lacking, silent int
 	for i, r := range readings {
-		if !r.Answered || l.nodes.Node(i).IsReplica() {
+		if !r.Answered {
 			silent++
 		} else if l.isMissingIn(r) && !l.mayBeRestored(i, start) {
 			lacking++

@@ -108,14 +108,21 @@ func (s *Set) InspectAs(ctx context.Context, key, token string) (Readings, error
 }
 
 // InspectEach asks for n keys, each for the holder of a token. After each answer it calls heed with all readings of that key. It returns
-// when heed returns true, at a short timeout, or after Shutdown.
+// when heed returns true, at a short timeout, or after Shutdown. A replica counts as silent, because it may lack what its primary has.
 func (s *Set) InspectEach(n int, keyOf func(i int) (key, token string), heed func(i int, readings []wire.Reading) (enough bool)) {
 	commands := make([][]any, n)
 	for i := range commands {
 		key, token := keyOf(i)
 		commands[i] = wire.InspectArgs(s.cfg.Scripts.Inspect, key, token)
 	}
-	_, _ = s.inspect(s.ctx, commands, s.TimeToVerify(), func(all []Readings, i int) bool { return heed(i, all[i].ByNode) }, false)
+	_, _ = s.inspect(s.ctx, commands, s.TimeToVerify(), func(all []Readings, i int) bool {
+		for _, n := range s.nodes {
+			if n.IsReplica() {
+				all[i].ByNode[n.Index] = wire.Reading{}
+			}
+		}
+		return heed(i, all[i].ByNode)
+	}, false)
 }
 
 func (s *Set) inspect(

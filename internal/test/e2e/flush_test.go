@@ -236,6 +236,22 @@ func TestClusterKeepsAReaderBehindAPrefixHookThroughALook(t *testing.T) {
 	require.NoError(t, reader.Release(t.Context()))
 }
 
+func TestClusterEndsAFlushedReaderWhileItsSlotMoves(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	cluster := redistest.ClusterForTest(t)
+	tag := tagOn(cluster, 0)
+	reader := take(t, openURLs(t, []string{cluster.URL()}), tag, redlock.Shared())
+	source, target := plainClient(t, cluster.Primary(0)), plainClient(t, cluster.Primary(1))
+	setSlot := func(on *redis.Client, state string, other *redis.Client) {
+		require.NoError(t, on.Do(t.Context(), "cluster", "setslot", wire.Slot(tag), state, other.ClusterMyID(t.Context()).Val()).Err())
+	}
+	setSlot(target, "importing", source)
+	setSlot(source, "migrating", target)
+	flushAll(t, cluster.Primary(0))
+	requireLost(t, reader)
+}
+
 func TestALookDoesNotBelieveAReplica(t *testing.T) {
 	t.Parallel()
 	servers := redistest.ForTest(t, 3)
@@ -256,6 +272,14 @@ func TestALookDoesNotBelieveAReplica(t *testing.T) {
 func TestAProxyThatDropsHELLOShiftsNoReply(t *testing.T) {
 	t.Parallel()
 	s := redistest.ForTest(t, 1)[0]
+	for _, right := range []string{"+client", "-client"} { // the reply to CLIENT TRACKING takes the place of the missing one
+		require.NoError(t, plainClient(t, s).Do(t.Context(), "acl", "setuser", "default", right).Err())
+		lockThroughAProxyThatDropsHello(t, s)
+	}
+}
+
+func lockThroughAProxyThatDropsHello(t *testing.T, s *redistest.Server) {
+	t.Helper()
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
 		return dropsHello{conn}, err
@@ -271,9 +295,13 @@ func TestAProxyThatDropsHELLOShiftsNoReply(t *testing.T) {
 			_, err := l.TryAcquire(t.Context(), k.Key(), ampleTTL)
 			assert.ErrorIs(t, err, redlock.ErrHeld)
 		})
+		group.Go(func() {
+			info, err := l.Inspect(t.Context(), k.Key())
+			assert.True(t, err == nil && info.Held, "%v: %+v", err, info)
+		})
 	}
 	group.Wait()
-	take(t, l, "job")
+	take(t, l, unused("job"))
 	require.NotZero(t, findingOf(t, l, "misses-flushes"))
 }
 

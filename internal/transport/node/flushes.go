@@ -73,19 +73,15 @@ func (c *conn) askToTrack() {
 	})
 }
 
-// judgeHello returns why a reply to HELLO 3 is no agreement. If a proxy has dropped that command, each call would get the reply
-// to the next, which could be a grant. So a reply of another shape ends the connection.
+// judgeHello returns why a reply to HELLO 3 is no agreement, and then ends the connection. A proxy may have dropped that command,
+// so that each call would get the reply to the next, which could be a grant.
 func (c *conn) judgeHello(reply wire.Value) error {
 	at := slices.IndexFunc(reply.List, func(v wire.Value) bool { return v.Text == "proto" })
-	switch {
-	case reply.Kind == wire.Failure:
-		return reply.Err()
-	case at < 0 || at+1 == len(reply.List):
-		c.leave(errNoRESP3)
-	case reply.List[at+1].Int == 3:
+	if at >= 0 && at+1 < len(reply.List) && reply.List[at+1].Int == 3 {
 		return nil
 	}
-	return errNoRESP3
+	c.leave(errNoRESP3)
+	return cmp.Or(reply.Err(), errNoRESP3)
 }
 
 func (t *tracking) mayAsk(run string) bool {

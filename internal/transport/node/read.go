@@ -79,7 +79,7 @@ func (c *conn) readReply() bool {
 			c.node.rouse() // only then does the worker wait for replies
 		}
 	}
-	return true
+	return c.left != errNoRESP3 // see judgeHello
 }
 
 // unasked returns the error for a reply to no command. A server may send one to explain why it

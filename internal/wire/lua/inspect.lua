@@ -1,9 +1,9 @@
 -- The script inspect returns who holds a key, and changes nothing. The side keys, which store the fence and the
--- readers, are not in KEYS, unless a reader asks. A command that needs more permissions than locking does may fail without
--- ending the script.
+-- readers, are not in KEYS. A command that needs more permissions than locking does may fail without ending the script.
 local key = KEYS[1]
-local fenceKey, readersKey = ARGV[1], KEYS[2] or ARGV[2]
+local fenceKey, readersKey = ARGV[1], ARGV[2]
 local onlyReader = ARGV[3] -- the token of the only reader to list, or '' for all
+local givenKey = ARGV[4] -- the key before a hook of the client has renamed it
 
 -- The script returns one of these lists:
 --   {missing}
@@ -30,6 +30,11 @@ if #value > 65536 then
 end
 
 local function listReaders()
+	local at = string.sub(key, -#givenKey) == givenKey and #key - #givenKey + 1 or string.find(key, givenKey, 1, true)
+	if not at then
+		return 'a hook of the client has replaced the name of the key'
+	end
+	readersKey = string.sub(key, 1, at - 1) .. readersKey .. string.sub(key, at + #givenKey)
 	if isMoving(readersKey) then -- the set may be on the other server, and must not be reported as empty
 		return 'the cluster is moving the slot of this key'
 	end
