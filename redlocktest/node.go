@@ -91,7 +91,7 @@ func (n *Node) Fail(text string) {
 	n.node.Fail(func(string) string { return text })
 }
 
-// Forget deletes all keys, as FLUSHALL or an eviction does. No locker can notice it as a restart.
+// Forget deletes all keys, as DEL or an eviction does. No locker is told of it, or can notice it as a restart.
 func (n *Node) Forget() { n.node.Server().FlushAll() }
 
 // FastForward sets the clock of the node d ahead: all its keys and readers end d earlier.

@@ -23,6 +23,7 @@ func Nodes(t testing.TB, n int) Set {
 	s := make(Set, n)
 	for i := range s {
 		s[i] = &Node{t: t, node: fakenode.New(t, i), paths: map[*redlock.Locker]path{}}
+		s[i].node.AgreesToTrack = true
 	}
 	t.Cleanup(func() {
 		for _, n := range s {

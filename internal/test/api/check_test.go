@@ -23,7 +23,7 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// checked is a Check that must not fail.
+// checked is a Check that must not fail. No node of a world tells of a flush, so it leaves out that finding, which e2e tests.
 func checked(w *world.World, l *redlock.Locker) *check.Report {
 	w.T.Helper()
 	r, err := l.Check(w.T.Context())
@@ -32,6 +32,7 @@ func checked(w *world.World, l *redlock.Locker) *check.Report {
 	for i, f := range w.Nodes {
 		require.Equal(w.T, f.Addr, r.Nodes[i].Node)
 	}
+	r.Findings = slices.DeleteFunc(r.Findings, func(f check.Finding) bool { return f.Code == "misses-flushes" })
 	return r
 }
 

@@ -24,7 +24,7 @@ func TestRealServersCheckTellsOfMissingRightsAndShowsNoPassword(t *testing.T) {
 	servers := redistest.ForTest(t, 1)
 	needs(t, servers[0], 6, 2, "rights to channels")
 	rights := []any{"~*", "&*", "+set", "+get", "+del", "+exists", "+pttl", "+pexpire", "+evalsha", "+script", "+info", "+publish", "+subscribe", "+config|get", "+time",
-		"+zadd", "+zrem", "+zpopmin"}
+		"+zadd", "+zrem", "+zpopmin", "+client|tracking"}
 	for name, c := range map[string]struct {
 		change []any
 		opts   []redlock.Option

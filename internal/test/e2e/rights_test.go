@@ -105,11 +105,12 @@ func TestRealServersWithoutRightsToWaitingListsStillWork(t *testing.T) {
 	eventually(t, func() bool { return holder.Stats().Nodes[0].Debts == 0 })
 }
 
-// narrowRights are those that the documentation of e1b9315 lists for plain locks with waiting, under the prefix "app:".
+// narrowRights are those that the documentation of e1b9315 lists for plain locks with waiting, under the prefix "app:",
+// and the right to be told of flushes.
 var narrowRights = []any{
 	"~app:*", "~{app:*}:redlock-waiters", "resetchannels", "&redlock/*",
 	"+set", "+get", "+del", "+exists", "+pttl", "+pexpire", "+eval", "+evalsha", "+info",
-	"+time", "+zadd", "+zrem", "+zpopmin", "+publish", "+subscribe", "+ping",
+	"+time", "+zadd", "+zrem", "+zpopmin", "+publish", "+subscribe", "+ping", "+client|tracking",
 }
 
 // addUser creates a user with the password "pw".
@@ -128,7 +129,7 @@ var readerRights = slices.Concat(narrowRights, []any{
 func readerRightsByKey() []any {
 	const locks = "+set +get +del +exists +pttl +pexpire +eval +evalsha"
 	return []any{
-		"resetchannels", "&redlock/*", "+info", "+time", "+publish", "+subscribe", "+ping", "+eval", "+evalsha",
+		"resetchannels", "&redlock/*", "+info", "+time", "+publish", "+subscribe", "+ping", "+eval", "+evalsha", "+client|tracking",
 		"(~app:* " + locks + ")",
 		"(~app:* ~{app:*}:redlock-readers " + locks + " +zadd +zrem +zrange +zscore +zremrangebyscore)",
 		"(~{app:*}:redlock-waiters +zadd +zrem +zpopmin +exists +pttl +pexpire +zrange +zscore)",

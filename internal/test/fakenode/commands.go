@@ -30,7 +30,7 @@ func (n *Node) hook(c *server.Peer, cmd string, args ...string) bool {
 	if intercept != nil && intercept(c, append([]string{strings.ToUpper(cmd)}, args...)) {
 		return true
 	}
-	if answer != nil && answer(c, command) {
+	if n.AgreesToTrack && agreeToTrack(c, command) || answer != nil && answer(c, command) {
 		return true
 	}
 	switch { // miniredis does not know these
@@ -43,12 +43,28 @@ func (n *Node) hook(c *server.Peer, cmd string, args ...string) bool {
 	case command == "INFO server replication" && runID != "":
 		c.WriteBulk(about(runID, uptime) + replication(runID))
 	case command == "INFO" && runID != "":
-		c.WriteBulk(about(runID, uptime) + "redis_version:7.0.15\r\n" + replication(runID) +
+		var clients string
+		if n.AgreesToTrack {
+			clients = "tracking_clients:0\r\n"
+		}
+		c.WriteBulk(about(runID, uptime) + "redis_version:7.0.15\r\n" + replication(runID) + clients +
 			"maxmemory_policy:noeviction\r\naof_enabled:1\r\n")
 	case command == "INFO" && len(args) == 0: // miniredis would panic if it were closed meanwhile
 		c.WriteBulk("# Clients\r\nconnected_clients:1\r\n")
 	case command == "CONFIG get append*":
 		c.WriteStrings([]string{"appendonly", "yes", "appendfsync", "always"})
+	default:
+		return false
+	}
+	return true
+}
+
+func agreeToTrack(c *server.Peer, command string) (isAnswered bool) {
+	switch command {
+	case "HELLO 3": // a Locker reads replies of RESP2 all the same
+		c.WriteRaw("%1\r\n+proto\r\n:3\r\n")
+	case "CLIENT tracking on optin":
+		c.WriteOK()
 	default:
 		return false
 	}

@@ -32,6 +32,8 @@ type Node struct {
 	Addr     string // a name: nothing listens there
 	Up, Down *Link  // towards the node, towards its clients
 
+	AgreesToTrack bool // as a sound server does, although it never tells of a flush; set it before the first connection
+
 	t        testing.TB
 	quick    map[string]luascript.Script // by SHA-1
 	carriers sync.WaitGroup

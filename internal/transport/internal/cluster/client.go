@@ -151,7 +151,8 @@ func (c *Cluster) listSlots(limit time.Duration) ([]redis.ClusterSlot, error) {
 	}
 	spans := slices.DeleteFunc(slices.Clone(r.slots), func(s redis.ClusterSlot) bool { return !wire.IsSpan(s) })
 	if slices.ContainsFunc(spans, func(s redis.ClusterSlot) bool { return wire.MayHoldLogin(s.Nodes[0].Addr) }) {
-		return nil, errors.New("the client's ClusterSlots has listed an address that may include a password; list only host:port")
+		return nil, errors.New("the client's ClusterSlots has listed an address that may include a password; " +
+			"list only host:port, which redis.ParseURL takes from a URL")
 	}
 	return spans, nil
 }
