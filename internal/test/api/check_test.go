@@ -293,7 +293,7 @@ func TestANodeThatHangsAtTheProbeKeyLosesItWhenItIsBack(t *testing.T) {
 					require.ErrorIs(t, err, context.Canceled)
 				} else {
 					require.NoError(t, err)
-					require.Equal(t, []string{"warning unreachable 1"}, findings(w, r, "no-run-id"))
+					require.Equal(t, []string{"warning unreachable 1"}, findings(w, r, "no-run-id", "misses-flushes"))
 				}
 				require.NotEmpty(t, f.Server().Keys())
 				time.Sleep(time.Second)
