@@ -33,23 +33,27 @@ func (n *Network) NewCable(roundTrip time.Duration) *Cable {
 func (c *Cable) SetRoundTrip(d time.Duration) { c.roundTrip.Store(int64(d)) }
 
 // LoseOne drops the local host's next packet that contains text. It also drops the repeats of that packet until during
-// returns, so that the order of events is the same on a busy machine.
-func (c *Cable) LoseOne(text string, during func()) {
-	c.loss.Store(&loss{text: []byte(text)})
+// returns, so that the order of events is the same on a busy machine. It reports whether there was such a packet.
+func (c *Cable) LoseOne(text string, during func()) (wasLost bool) {
+	l := &loss{text: []byte(text)}
+	c.loss.Store(l)
 	defer c.loss.Store(nil)
 	during()
+	return l.hasHit.Load()
 }
 
-// loss is the state of LoseOne. Only the goroutine that carries the local host's packets uses it.
+// loss is the state of LoseOne. Only the goroutine that carries the local host's packets uses id.
 type loss struct {
-	text []byte
-	id   []byte // the ports and the sequence number of the lost packet
+	text   []byte
+	id     []byte // the ports and the sequence number of the lost packet
+	hasHit atomic.Bool
 }
 
 func (l *loss) hits(packet []byte) bool {
 	if l == nil || !bytes.Contains(packet, l.text) {
 		return false
 	}
+	l.hasHit.Store(true)
 	id := packet[ipHeader:][:8]
 	if l.id == nil {
 		l.id = id

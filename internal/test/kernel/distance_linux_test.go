@@ -94,8 +94,8 @@ func TestOnAKernelOneLostPacketToAClusterLeavesNoKeyAfterClose(t *testing.T) {
 	})
 }
 
-// overtakeALostAcquire takes and releases the key "order" through a Cluster's URL, while the first copy of the acquire is
-// still waiting for the kernel to repeat it.
+// overtakeALostAcquire takes and releases the key "order" through a Cluster's URL, while the network loses the first copy of
+// the acquire, and all its repeats.
 func overtakeALostAcquire(t *testing.T, n *Network) (*Server, *redlock.Locker) {
 	s := n.NewServer("--cluster-enabled", "yes", "--dir", t.TempDir())
 	require.NoError(t, s.Client.ConfigSet(t.Context(), "cluster-announce-ip", s.IP).Err())
@@ -105,9 +105,6 @@ func overtakeALostAcquire(t *testing.T, n *Network) (*Server, *redlock.Locker) {
 
 	// A release is sent again after two node timeouts in any case. With this timeout, no test waits for so long.
 	l := ready(t)(redlock.Open([]string{"redis+cluster://" + s.Addr}, redlock.WithNodeTimeout(soon*2/3)))
-	cable.LoseOne("order", func() {
-		require.NoError(t, l.TryDo(t.Context(), "order", ttl, nothing))
-		require.True(t, n.IsSending(), "no packet was lost")
-	})
+	require.True(t, cable.LoseOne("order", func() { require.NoError(t, l.TryDo(t.Context(), "order", ttl, nothing)) }), "no packet was lost")
 	return s, l
 }
