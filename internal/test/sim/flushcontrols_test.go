@@ -3,9 +3,9 @@ package sim
 // flushControls break what holders and their rivals do about a flush.
 var flushControls = []control{
 	{name: "the notice of a flush is ignored", rule: FlushIsNoticed, episode: "flush", mutations: []mutation{{
-		"internal/transport/node/flushes.go",
-		"if v.TellsOfFlush() &&",
-		"if false && v.TellsOfFlush() &&",
+		"internal/transport/node/read.go",
+		"if v.TellsOfFlush() {",
+		"if false && v.TellsOfFlush() {",
 	}}},
 	{name: "no pause after a flush", rule: OneHolder, episode: "flush", mutations: []mutation{{
 		"internal/lock/guard/flush.go",
@@ -14,7 +14,7 @@ var flushControls = []control{
 	}}},
 	{name: "no look after reconnecting", rule: FlushIsNoticed, episode: "flush", mutations: []mutation{{
 		"internal/transport/node/flushes.go",
-		"c.node.Hooks.Flushed(false)",
+		"c.tellOfFlush(false)",
 		"",
 	}}},
 	{name: "a flushed minority ends a lock", rule: LocksLive, episode: "flush", mutations: []mutation{{
