@@ -13,6 +13,7 @@ import (
 	"github.com/redlock-go/redlock/bench/internal/nodes"
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -21,7 +22,7 @@ const (
 	trialAcquires = 4
 
 	trialInfix = ":trial"        // marks the keys of a trial
-	trialLimit = 2 * time.Second // for one trial, beside its round trips
+	trialLimit = 2 * time.Second // for one trial, beside its round trips and a node timeout
 )
 
 // server is a node, or one primary of a Cluster, by its positions.
@@ -36,14 +37,14 @@ type votes struct {
 	names    []string  // of the nodes; none before the load begins
 	from     time.Time // the end of the warm-up
 	withheld map[server]result.Withheld
-	refusals map[server]string
+	refusals map[server]error
 	answered map[server]bool // see askShard
 }
 
 func newVotes(layout nodes.Layout, prefix string) *votes {
 	return &votes{
 		layout: layout, prefix: prefix,
-		withheld: map[server]result.Withheld{}, refusals: map[server]string{}, answered: map[server]bool{},
+		withheld: map[server]result.Withheld{}, refusals: map[server]error{}, answered: map[server]bool{},
 	}
 }
 
@@ -86,7 +87,7 @@ func (v *votes) onWithheld(name, key string, reason error) {
 }
 
 // TryVotes finds out which servers have a vote now, by taking a few more locks on each. Call it after Run. A silent
-// server delays it by a node timeout or two. At most, that is trialLimit for each shard, and once more for askShard.
+// server delays it by a node timeout or two. At most, that is one trial's limit for each shard, and trialLimit for askShard.
 //
 // The load cannot show a server that is full: it accepts the renewal in each cycle, and so never refuses several calls
 // in a row.
@@ -115,9 +116,9 @@ func (l *Load) try(stem string) {
 			farthest = max(farthest, n.RoundTrip)
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), trialLimit+4*farthest)
-	defer cancel()
 	locker, locks, errs := l.lockers[0], make([]*redlock.Lock, trialAcquires), make([]error, trialAcquires)
+	ctx, cancel := context.WithTimeout(context.Background(), trialLimit+4*farthest+seam.LayersOf(locker).Nodes.Timeout())
+	defer cancel()
 	var calls sync.WaitGroup
 	for i := range locks {
 		calls.Go(func() { locks[i], errs[i] = locker.TryAcquire(ctx, fmt.Sprintf("%s:%d", stem, i), l.ttl) })
@@ -157,18 +158,19 @@ func (v *votes) noteRefusals(key string, stats []redlock.NodeStats) {
 	defer v.mu.Unlock()
 	for node, n := range stats {
 		if cause := n.Cause(); cause != "" && cause != "timeout" && cause != "unreachable" { // the pings tell of those
-			v.refusals[v.serverOf(node, v.prefix+key)] = n.Err.Error()
+			v.refusals[v.serverOf(node, v.prefix+key)] = n.Err
 		}
 	}
 }
 
-// noteShardErrors finds a paused primary whose Cluster goes on serving other keys, and so counts as up.
+// noteShardErrors finds a primary in trouble whose Cluster goes on serving other keys, and so counts as up. A primary that
+// pauses its writes answers pings, but no lock.
 func (v *votes) noteShardErrors(key string, outcomes []redlock.NodeError) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for node, outcome := range outcomes {
-		if len(v.layout[node].Primaries) > 0 && wire.IsAboutKey(outcome.Err) {
-			v.refusals[v.serverOf(node, v.prefix+key)] = outcome.Err.Error()
+		if len(v.layout[node].Primaries) > 0 && (wire.IsAboutKey(outcome.Err) || errors.Is(outcome.Err, wire.ErrNoAnswer)) {
+			v.refusals[v.serverOf(node, v.prefix+key)] = outcome.Err
 		}
 	}
 }
@@ -187,8 +189,10 @@ func (v *votes) addTo(figures []result.Node, keys []string) {
 		of(s).Withheld = &w
 	}
 	for s, why := range v.refusals {
-		if n := of(s); n.Ping.Count > 0 {
-			n.Refuses = why
+		n := of(s)
+		isToldByPings := n.Failures > 0 && errors.Is(why, wire.ErrNoAnswer)
+		if n.Ping.Count > 0 && !isToldByPings {
+			n.Refuses = why.Error()
 		}
 	}
 	for node, cluster := range v.layout {

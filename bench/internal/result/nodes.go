@@ -44,8 +44,7 @@ func (r *Result) Servers() []Node {
 	return servers
 }
 
-// RefusesAsAWhole reports whether the node is a Cluster that grants no locks although all its primaries count. One primary
-// that pauses its writes can do that, and nothing tells which.
+// RefusesAsAWhole reports whether the node is a Cluster that grants no locks although all its primaries count.
 func (n Node) RefusesAsAWhole(counts func(Node) bool) bool {
 	return len(n.Primaries) > 0 && n.Refuses != "" && !slices.ContainsFunc(n.Primaries, func(p Node) bool { return !counts(p) })
 }
