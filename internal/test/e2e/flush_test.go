@@ -224,13 +224,15 @@ func TestClusterGrantsNoLockWhoseKeyWasFlushedWhileAHookHeldItsName(t *testing.T
 	require.Error(t, <-result)
 }
 
-func TestClusterKeepsAReaderBehindAPrefixHookThroughALook(t *testing.T) {
+func TestClusterKeepsAReaderBehindARenamingHookThroughALook(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
-	client := hookedClient(t, cluster.Options(), renaming(func(_ context.Context, key string) string { return "app:" + key }))
+	name := tagOn(cluster, 0) // the suffix ends with it too, so the stored name has it twice
+	client := hookedClient(t, cluster.Options(), renaming(func(_ context.Context, key string) string { return "app:" + key + ":" + name }))
 	l := overClients(t, []redis.UniversalClient{client})
-	reader, canary := take(t, l, tagOn(cluster, 0), redlock.Shared()), take(t, l, tagOn(cluster, 0))
+	take(t, l, tagOn(cluster, 0)) // shows the Locker the prefix and the suffix
+	reader, canary := take(t, l, name, redlock.Shared()), take(t, l, tagOn(cluster, 0))
 	require.EqualValues(t, 1, client.Del(t.Context(), canary.Key()).Val())
 	flushAll(t, cluster.Primary(1))
 	requireLost(t, canary) // it is the younger lock, and so is asked for after the reader
@@ -322,8 +324,9 @@ func TestANodeThatCannotTrackGivesLocksIsAskedOnceAndIsReportedByCheck(t *testin
 	}{
 		"a user without the right": {"client tracking", redistest.Verdict{
 			Error: "NOPERM this user has no permissions to run the 'client|tracking' command"}, check.Warning},
-		"a proxy without RESP3": {"hello 3", redistest.Verdict{Error: "NOPROTO unsupported protocol version"}, check.Info},
-		"a proxy that hangs up": {"hello 3", redistest.Verdict{HangUp: true}, check.Info},
+		"a proxy without RESP3":               {"hello 3", redistest.Verdict{Error: "NOPROTO unsupported protocol version"}, check.Info},
+		"a proxy that gives a passing reason": {"hello 3", redistest.Verdict{Error: "NOAUTH log in first"}, check.Info},
+		"a proxy that hangs up":               {"hello 3", redistest.Verdict{HangUp: true}, check.Info},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := redistest.ForTest(t, 1)[0]

@@ -74,14 +74,18 @@ func (c *conn) askToTrack() {
 }
 
 // judgeHello returns why a reply to HELLO 3 is no agreement, and then ends the connection. A proxy may have dropped that command,
-// so that each call would get the reply to the next, which could be a grant.
+// so that each call would get the reply to the next, which could be a grant. The error never counts as passing, or each new
+// connection would be ended in turn.
 func (c *conn) judgeHello(reply wire.Value) error {
 	at := slices.IndexFunc(reply.List, func(v wire.Value) bool { return v.Text == "proto" })
 	if at >= 0 && at+1 < len(reply.List) && reply.List[at+1].Int == 3 {
 		return nil
 	}
 	c.leave(errNoRESP3)
-	return cmp.Or(reply.Err(), errNoRESP3)
+	if err := reply.Err(); wire.IsLasting(err) {
+		return err
+	}
+	return errNoRESP3
 }
 
 func (t *tracking) mayAsk(run string) bool {

@@ -29,22 +29,18 @@ if #value > 65536 then
 	return {noToken, 'string of ' .. #value .. ' bytes', redis.call('PTTL', key)}
 end
 
-local function listReaders()
-	local at = string.sub(key, -#givenKey) == givenKey and #key - #givenKey + 1 or string.find(key, givenKey, 1, true)
-	if not at then
-		return 'a hook of the client has replaced the name of the key'
-	end
-	readersKey = string.sub(key, 1, at - 1) .. readersKey .. string.sub(key, at + #givenKey)
-	if isMoving(readersKey) then -- the set may be on the other server, and must not be reported as empty
+-- readersIn returns the readers in a set with their PTTLs, or an error text.
+local function readersIn(set)
+	if isMoving(set) then -- the set may be on the other server, and must not be reported as empty
 		return 'the cluster is moving the slot of this key'
 	end
 	local time, found = redis.pcall('TIME'), nil
 	if time.err then
 		return 'the node refuses TIME: ' .. time.err
 	elseif onlyReader == '' then
-		found = redis.pcall('ZRANGE', readersKey, '-10000', '-1', 'WITHSCORES')
+		found = redis.pcall('ZRANGE', set, '-10000', '-1', 'WITHSCORES')
 	else
-		local expiry = redis.pcall('ZSCORE', readersKey, onlyReader)
+		local expiry = redis.pcall('ZSCORE', set, onlyReader)
 		found = type(expiry) == 'string' and {onlyReader, expiry} or expiry or {}
 	end
 	if found.err then
@@ -58,6 +54,23 @@ local function listReaders()
 		end
 	end
 	return readers
+end
+
+-- listReaders gives the name of the set the prefix and the suffix that a hook has given the key. If the key is "1" and the
+-- suffix is ":v1", the name can be split in two ways. So each way is tried, and there are no readers only if all agree.
+local function listReaders()
+	local result
+	local at = string.find(key, givenKey, 1, true)
+	while at do
+		local found = readersIn(string.sub(key, 1, at - 1) .. readersKey .. string.sub(key, at + #givenKey))
+		if type(found) == 'table' and #found > 0 then
+			return found
+		elseif type(result) ~= 'string' then
+			result = found
+		end
+		at = string.find(key, givenKey, at + 1, true)
+	end
+	return result or 'a hook of the client has replaced the name of the key'
 end
 
 if value == 'readers/redlock-shared-holders' then
