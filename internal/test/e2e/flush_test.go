@@ -239,6 +239,20 @@ func TestClusterKeepsAReaderBehindARenamingHookThroughALook(t *testing.T) {
 	require.NoError(t, reader.Release(t.Context()))
 }
 
+func TestClusterEndsAReplacedReaderWhoseKeyIsAlsoInTheHooksPrefix(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	cluster := redistest.ClusterForTest(t)
+	tag := tagOn(cluster, 0)
+	client := hookedClient(t, cluster.Options(), renaming(func(_ context.Context, key string) string { return tag + key }))
+	l, key := overClients(t, []redis.UniversalClient{client}), "slot" // as in the tag
+	gone, other := take(t, l, key, redlock.Shared()), take(t, l, key, redlock.Shared())
+	require.EqualValues(t, 1, plainClient(t, cluster.Primary(0)).ZRem(t.Context(), tag+wire.ReadersName(key), gone.Token()).Val())
+	flushAll(t, cluster.Primary(1))
+	requireLost(t, gone)
+	require.NoError(t, other.Release(t.Context()))
+}
+
 func TestClusterEndsAFlushedReaderWhileItsSlotMoves(t *testing.T) {
 	long.Test(t)
 	t.Parallel()

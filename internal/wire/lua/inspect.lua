@@ -57,13 +57,14 @@ local function readersIn(set)
 end
 
 -- listReaders gives the name of the set the prefix and the suffix that a hook has given the key. If the key is "1" and the
--- suffix is ":v1", the name can be split in two ways. So each way is tried, and there are no readers only if all agree.
+-- suffix is ":v1", the name can be split in two ways. So each way is tried, until one names a set that exists.
 local function listReaders()
 	local result
 	local at = string.find(key, givenKey, 1, true)
 	while at do
-		local found = readersIn(string.sub(key, 1, at - 1) .. readersKey .. string.sub(key, at + #givenKey))
-		if type(found) == 'table' and #found > 0 then
+		local set = string.sub(key, 1, at - 1) .. readersKey .. string.sub(key, at + #givenKey)
+		local found = readersIn(set)
+		if type(found) == 'table' and (#found > 0 or redis.pcall('EXISTS', set) == 1) then
 			return found
 		elseif type(result) ~= 'string' then
 			result = found
