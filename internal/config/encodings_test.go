@@ -48,13 +48,13 @@ func TestAConfigIsReadOrSaysHowToSaveIt(t *testing.T) {
 		for _, first := range []string{"", end, "# für alle" + end} {
 			text := first + "prefix: a" + end + "password: pä€🔒" + end
 			for _, data := range readableForms(t, text) {
-				s, err := parseConfig(data, nil)
+				s, err := parseConfig(data)
 				require.NoError(t, err, "% x", data)
 				require.Equal(t, "a", s.Prefix, "% x", data)
 				require.Equal(t, "pä€🔒", s.Password, "% x", data)
 			}
 			for _, data := range unreadableForms(t, text) {
-				_, err := parseConfig(data, nil)
+				_, err := parseConfig(data)
 				require.ErrorContains(t, err, "save the file as plain text in UTF-8", "% x", data)
 			}
 		}
@@ -63,7 +63,7 @@ func TestAConfigIsReadOrSaysHowToSaveIt(t *testing.T) {
 
 func TestAValueInDamagedUTF16IsRefused(t *testing.T) {
 	whole := inBothOrders(t, utf16.Encode([]rune(byteOrderMark+"prefix: ab")))[0]
-	_, err := parseConfig(whole[:len(whole)-1], nil)
+	_, err := parseConfig(whole[:len(whole)-1])
 	require.ErrorContains(t, err, "UTF-8")
 }
 

@@ -103,7 +103,7 @@ func UsualPlaces(getenv func(string) string) (paths []string) {
 }
 
 func (from Sources) configOf(path string, text []byte) (Settings, error) {
-	s, err := parseConfig(text, from.FlagAdvice)
+	s, err := parseConfig(text)
 	if err != nil {
 		return Settings{}, fmt.Errorf("config file %s: %w", path, err)
 	}

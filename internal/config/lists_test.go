@@ -40,9 +40,9 @@ func TestTheToolsRefuseOver99NodesBeforeTheyConnect(t *testing.T) {
 	require.ErrorContains(t, err, "limit is 99")
 }
 
-func TestAnotherProgramsSettingForTheDatabaseOrTLSIsTranslated(t *testing.T) {
-	for text, want := range map[string]string{"db: 2": "host:6379/2", "defaultDatabase: 2": "host:6379/2", "ssl: true": "mean tls?"} {
-		_, err := parseConfig([]byte(text), nil)
+func TestAnotherProgramsSettingForTheDatabaseOrTLSGetsTheFormThatKeepsIt(t *testing.T) {
+	for text, want := range map[string]string{"db: 2": "host:6379/2", "defaultDatabase: 2": "host:6379/2", "ssl: true": "tls: true"} {
+		_, err := parseConfig([]byte(text))
 		assert.ErrorContains(t, err, want)
 	}
 }

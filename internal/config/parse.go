@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -41,133 +42,88 @@ func settingNamed(typed string) string {
 // configParser fills in settings from a YAML tree.
 type configParser struct {
 	settings Settings
-	lines    []string   // the source, for what the tree does not show
-	notUTF8  bool       // so U+FFFD stands for bytes that could not be read, which is harmless in comments
-	advice   FlagAdvice // may be nil
+	lines    []string // the source, for what the tree does not show
+	notUTF8  bool     // so U+FFFD stands for bytes that could not be read, which is harmless in comments
 }
 
 // tabsBeforeNothing matches the tabs of blank lines and comment lines, which the YAML reader refuses.
 var tabsBeforeNothing = regexp.MustCompile(`(?m)^\t[ \t]*(#|$)`)
 
-// parseConfig reads the content of a config file. An error names the line, the setting and the
-// reason. It never quotes a value, because a password can end up anywhere in a faulty file.
-func parseConfig(data []byte, advice FlagAdvice) (Settings, error) {
+// parseConfig reads the content of a config file. An error names the line and the reason. It never quotes a value,
+// because a password can end up anywhere in a faulty file.
+func parseConfig(data []byte) (Settings, error) {
 	text := strings.ToValidUTF8(string(textfile.Decode(data)), "\uFFFD")
 	text = strings.TrimSuffix(text, "\x1a") // copy /a appends Ctrl-Z
 	text = tabsBeforeNothing.ReplaceAllString(text, "$1")
-	text = quoteMarked(text)
+	text = strings.ReplaceAll(text, "?", questionMark)
 	p := configParser{
 		settings: Settings{lines: map[string]int{}},
 		lines:    strings.SplitAfter(text, "\n"),
 		notUTF8:  !utf8.Valid(data),
-		advice:   advice,
 	}
 	roots, err := documents(text)
 	switch {
 	case err != nil:
 		err = syntaxError(p.lines, err)
 	case len(roots) > 1:
-		err = mistake(roots[1].Line, "", "the file has more than one document; remove the --- above")
+		err = fmt.Errorf("line %d: the file has more than one document; remove the --- above", roots[1].Line)
 	case len(roots) == 1:
 		err = p.mapping(roots[0])
-	}
-	if fault, ok := errors.AsType[*lineError](err); ok && loneVariable.MatchString(p.line(fault.line)) {
-		err = fmt.Errorf("%w; note that %s", err, notExpanded)
 	}
 	return p.settings, err
 }
 
-// lineError is a mistake on one line of the config file.
-type lineError struct {
-	line   int
-	reason string
-}
-
-func (e *lineError) Error() string { return fmt.Sprintf("line %d: %s", e.line, e.reason) }
-
-func mistake(line int, setting, reason string) error {
-	if setting != "" {
-		reason = setting + ": " + reason
-	}
-	return &lineError{line: line, reason: reason}
-}
-
 func (p *configParser) mapping(m *yaml.Node) error {
 	if m.Kind != yaml.MappingNode {
-		return mistake(m.Line, settingOn(p.source(m)), needsNameAndValue)
+		return fmt.Errorf("line %d: %s", m.Line, form)
 	}
-	if err := p.merge(m); err != nil {
-		return err
-	}
-	seen := map[string]int{}
 	for pair := range slices.Chunk(m.Content, 2) {
 		key, value := pair[0], pair[1]
 		name := settingNamed(key.Value)
-		switch {
-		case key.Tag == "!!merge":
-			continue
-		case name == "":
-			return mistake(key.Line, "", unknownSetting(key, value, p.advice))
-		case seen[name] != 0:
-			return mistake(key.Line, name, fmt.Sprintf("already set on line %d; remove one of the two", seen[name]))
+		if name == "" {
+			return unknownSetting(key, value)
 		}
-		seen[name] = key.Line
+		if earlier := p.settings.lines[name]; earlier != 0 {
+			return fmt.Errorf("line %d: %s: already set on line %d; remove one of the two", key.Line, name, earlier)
+		}
 		p.settings.lines[name] = key.Line
-		if err := p.set(name, value); err != nil {
-			return err
+		values := []*yaml.Node{value}
+		if name == "nodes" && value.Kind == yaml.SequenceNode {
+			values = value.Content
 		}
-	}
-	return nil
-}
-
-// merge reads the defaults under YAML's key <<, of which the first has priority.
-func (p *configParser) merge(m *yaml.Node) error {
-	for pair := range slices.Chunk(m.Content, 2) {
-		if pair[0].Tag != "!!merge" {
-			continue
-		}
-		for _, defaults := range slices.Backward(elements(pair[1])) {
-			if err := p.mapping(defaults); err != nil {
-				return err
+		for _, n := range values {
+			n = cmp.Or(n.Alias, n)
+			if err := p.set(name, n); err != nil {
+				return fmt.Errorf("line %d: %s: %w", n.Line, name, err)
 			}
 		}
 	}
 	return nil
 }
 
-// elements treats a single value as a list of one.
-func elements(n *yaml.Node) []*yaml.Node {
-	if n.Kind == yaml.SequenceNode {
-		return n.Content
+// unknownSetting says how to keep the database and TLS. A user who only removed "db: 2" would lock beside the other clients, and one
+// who removed "ssl: true" would send the password unencrypted.
+func unknownSetting(key, value *yaml.Node) error {
+	if !IsName(key.Value) || value.Tag == "!!null" { // in {password: a,b}, b is a key without a value
+		return fmt.Errorf("line %d: unknown setting; %s", key.Line, form)
 	}
-	return []*yaml.Node{n}
+	return fmt.Errorf("line %d: unknown setting %s; the settings are %s; write TLS as tls: true, a database after each node, "+
+		"as in host:6379/2, and other flags on the command line (see redlock help config)",
+		key.Line, key.Value, strings.Join(settingNames, ", "))
 }
 
-func (p *configParser) set(name string, value *yaml.Node) error {
-	values := []*yaml.Node{value}
-	if name == "nodes" {
-		values = elements(value)
-		p.settings.Nodes = nil // the list replaces one from merged defaults
+func (p *configParser) set(name string, n *yaml.Node) error {
+	if cause := p.misread(name, n); cause != "" {
+		return errors.New(cause + "; " + form)
 	}
-	for _, n := range values {
-		if n.Alias != nil {
-			n = n.Alias
-		}
-		if reason := p.misread(name, n); reason != "" {
-			return mistake(n.Line, name, reason)
-		}
-		var text string
-		if n.Decode(&text) != nil {
-			return mistake(n.Line, name, readAs('!'))
-		}
-		if n.Style&blockStyles != 0 && name != "prefix" { // a different prefix would mean different locks
-			text = strings.TrimRight(text, "\n")
-		}
-		if err := store(p.settings.fields()[name], text); err != nil {
-			return mistake(n.Line, name, err.Error())
-		}
+	var text string
+	if n.Decode(&text) != nil { // its error would quote the value
+		return errors.New("the value does not fit its tag; " + form)
 	}
-	return nil
+	if n.Style&blockStyles != 0 && name != "prefix" { // a different prefix would mean different locks
+		text = strings.TrimRight(text, "\n")
+	}
+	return store(p.settings.fields()[name], strings.ReplaceAll(text, questionMark, "?"))
 }
 
 // line returns the line with this number, or the last one for a place after the end.
@@ -185,32 +141,28 @@ var (
 	standardTag = regexp.MustCompile(`^!!(str|int|float|bool|null|binary)(\s|$)`)
 	hashedValue = regexp.MustCompile(`^#+[^\s#]\S*$`) // "# words" is an ordinary comment
 	curlyQuotes = regexp.MustCompile(`^[“”„‘’‚«].*[“”‘’»]$`)
+	leadingName = regexp.MustCompile(`^\s*["']?([\w-]*)`)
 )
 
-// misread explains how YAML reads a value differently from what was probably meant, or returns "".
+// misread says how YAML reads a value differently from what was probably meant, or returns "". Such a prefix would select
+// other locks.
 func (p *configParser) misread(name string, n *yaml.Node) string {
-	source := p.source(n)
-	first, _ := utf8.DecodeRuneInString(source)
-	if n.Kind != yaml.ScalarNode {
-		return misreadCollection(name, n)
-	}
-	unquoted := n.Style == 0
-	paddedWithNoBreakSpace := isFreeText(name) && strings.Trim(n.Value, "\u00A0") != n.Value
+	source, unquoted := p.source(n), n.Style == 0
+	isPadded := isFreeText(name) && strings.Trim(n.Value, "\u00A0") != n.Value
 	mayBePath := !isFreeText(name) && name != "nodes"
-	hasEscapes := first == '"' && strings.ContainsFunc(n.Value, unicode.IsControl)
 	switch {
+	case n.Kind != yaml.ScalarNode:
+		return "YAML reads a list or further settings in place of one value"
 	case startsAsSyntax(name, n, source):
-		return readAs(first)
+		return "YAML reads the start of the value as syntax"
 	case unquoted && p.swallowsNextSetting(n):
 		return "the next line is indented, so YAML reads it as part of this value"
-	case unquoted && curlyQuotes.MatchString(n.Value):
-		return "typographic quotes would become part of the value; use straight quotes"
-	case unquoted && paddedWithNoBreakSpace:
-		return noBreakSpace
-	case mayBePath && hasEscapes:
-		return backslashes
+	case unquoted && (isPadded || curlyQuotes.MatchString(n.Value)):
+		return "typographic quotes or no-break spaces would become part of the value, so delete them"
+	case mayBePath && strings.HasPrefix(source, `"`) && strings.ContainsFunc(n.Value, unicode.IsControl):
+		return "a backslash in double quotes starts an escape"
 	case p.notUTF8 && strings.Contains(n.Value, "\uFFFD"):
-		return "has characters in an unknown encoding; save the file as UTF-8"
+		return "has characters in an unknown encoding"
 	}
 	return ""
 }
@@ -218,17 +170,6 @@ func (p *configParser) misread(name string, n *yaml.Node) string {
 // isFreeText reports whether the value of a setting may have any characters.
 func isFreeText(name string) bool {
 	return strings.HasSuffix(name, "password") || strings.HasSuffix(name, "username") || name == "prefix"
-}
-
-// misreadCollection is [configParser.misread] for a list or mapping in the place of a single value.
-func misreadCollection(name string, n *yaml.Node) string {
-	switch {
-	case name == "nodes":
-		return "write each node as host:port, without a space after the colon, and IPv6 addresses in quotes"
-	case n.Style&yaml.FlowStyle != 0 && isFreeText(name):
-		return "YAML reads brackets and braces as a collection; " + quoteIt
-	}
-	return "takes a single value, not a list or nested settings"
 }
 
 // startsAsSyntax reports whether YAML has taken the start of a value for a tag, an anchor, a block or a comment.
@@ -252,7 +193,7 @@ func (p *configParser) swallowsNextSetting(n *yaml.Node) bool {
 	if endsOnItsLine || n.Line >= len(p.lines) {
 		return false
 	}
-	return settingOn(p.line(n.Line+1)) != ""
+	return settingNamed(leadingName.FindStringSubmatch(p.line(n.Line + 1))[1]) != ""
 }
 
 // store converts text to the type of field. Empty text selects the default.
@@ -278,11 +219,8 @@ var spacedUnit = regexp.MustCompile(`\pZ*(\pL+)\pZ*`)
 
 func parseDuration(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(spacedUnit.ReplaceAllString(text, "$1"))
-	switch {
-	case err == nil || text == "":
-		return d, nil
-	case strings.Trim(text, "0123456789.") == "":
-		return 0, errors.New("the number needs a unit, like 300ms or 30s")
+	if err != nil && text != "" {
+		return 0, errors.New("takes a time with a unit, like 300ms, 1.5s, 5m or 24h")
 	}
-	return 0, errors.New("takes a time like 300ms, 1.5s, 5m or 24h")
+	return d, nil
 }

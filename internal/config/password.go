@@ -45,7 +45,6 @@ func variableOf(setting string) string {
 func (from Sources) takeLogin(s *Settings, l login) (err error) {
 	if name := from.Getenv(variableOf(l.prefix + "username")); name != "" {
 		*l.username = name
-		delete(s.lines, l.prefix+"username")
 	}
 	setting := l.prefix + "password"
 	variable := variableOf(setting)
@@ -53,11 +52,9 @@ func (from Sources) takeLogin(s *Settings, l login) (err error) {
 	var read func() (string, error)
 	switch text := from.Getenv(variable); {
 	case text != "":
-		delete(s.lines, setting)
 		*l.password, l.origin.source = text, variable
 		return nil
 	case file != "":
-		delete(s.lines, setting)
 		read = func() (string, error) { return readPassword(variable+"_FILE", file) }
 		if *l.password, err = read(); err != nil {
 			return err
@@ -100,7 +97,7 @@ func readSetting(file, setting string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("config file: %w", err)
 	}
-	s, err := parseConfig(content, nil)
+	s, err := parseConfig(content)
 	if err != nil {
 		return "", fmt.Errorf("config file %s: %w", file, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -33,7 +34,7 @@ type Settings struct {
 	file         string         // the config file, if one was read
 	source       string         // where the nodes were set
 	prefixSource string         // where the prefix was set
-	lines        map[string]int // the line of each setting that comes from file; an override removes its entry
+	lines        map[string]int // the line of each setting in the file; a flag, or REDLOCK_NODES, removes its entry
 
 	onlyFirstHasLogin bool // as the nodes were written; see lists.go
 
@@ -59,10 +60,9 @@ type Sources struct {
 	// KeepFileNodes makes it an error if REDLOCK_NODES would replace other nodes of the file.
 	KeepFileNodes bool
 
-	Getenv     func(string) string
-	Warn       func(text string)
-	WarnLater  func(text string) // is called on a goroutine of its own, after Load has returned; may block, or be nil
-	FlagAdvice FlagAdvice        // for unknown settings in the file; may be nil
+	Getenv    func(string) string
+	Warn      func(text string)
+	WarnLater func(text string) // is called on a goroutine of its own, after Load has returned; may block, or be nil
 }
 
 // Load returns settings with at least one node, each as a URL with its password. An error is an [*Error] and says
@@ -74,6 +74,9 @@ func Load(from Sources) (Settings, error) {
 	}
 	return s, nil
 }
+
+// anyVariable matches $APP, ${APP}, $(APP), %APP% and {{ app }}.
+var anyVariable = regexp.MustCompile(`\$[A-Za-z_]|\$\{[^}]+\}|\$\([A-Za-z_]\w*\)|%[A-Za-z_]\w*%|\{\{.+\}\}`)
 
 func (from Sources) load() (Settings, error) {
 	s, skipped, err := from.readFile()
@@ -101,8 +104,9 @@ func (from Sources) load() (Settings, error) {
 		}
 	}
 	from.override(&s)
-	if err := from.checkVariables(s); err != nil {
-		return s, err
+	if s.lines["prefix"] != 0 && anyVariable.MatchString(s.Prefix) { // clients that expand it would have other locks
+		return s, fmt.Errorf("%s: the value seems to have a variable, but redlock does not expand variables or templates "+
+			"in this file; write it out, or give it with the flag --prefix of redlock", s.Where("prefix"))
 	}
 	if from.NodesFlag != "" {
 		s.Nodes = slices.Clone(from.Flags.Nodes)

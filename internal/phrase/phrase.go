@@ -64,14 +64,6 @@ func Set(setting *Phrase, value Duration) string {
 	return setting.Error() + " " + value.String()
 }
 
-// OrFlag returns a clause that offers the flag for a setting of the config file, or "" because only the command has those flags.
-func OrFlag(setting string) string {
-	if audience == Command {
-		return ", or use --" + setting
-	}
-	return ""
-}
-
 // Node names the node at index i of a list that the user has given.
 func Node(i int) string {
 	if audience == Library {

@@ -54,14 +54,13 @@ func registerTLS(flags *pflag.FlagSet, t *config.TLS) {
 func (a *App) Settings() (Settings, error) {
 	warn := func(text string) { _, _ = fmt.Fprintln(a.Err, "redlock: warning:", PrintableLine(text)) }
 	from := config.Sources{
-		File:       cmp.Or(a.Nodes.config, a.Getenv("REDLOCK_CONFIG")),
-		Places:     config.UsualPlaces(a.Getenv),
-		Flags:      a.Nodes.given,
-		Given:      map[string]bool{},
-		Getenv:     a.Getenv,
-		Warn:       warn,
-		WarnLater:  warn,
-		FlagAdvice: a.placeOfFlag,
+		File:      cmp.Or(a.Nodes.config, a.Getenv("REDLOCK_CONFIG")),
+		Places:    config.UsualPlaces(a.Getenv),
+		Flags:     a.Nodes.given,
+		Given:     map[string]bool{},
+		Getenv:    a.Getenv,
+		Warn:      warn,
+		WarnLater: warn,
 	}
 	a.Nodes.set.VisitAll(func(f *pflag.Flag) { from.Given[f.Name] = f.Changed })
 	if a.Nodes.nodes.text != "" {
@@ -130,13 +129,4 @@ func isUnsafeToIgnore(flag, value string, s Settings) bool {
 
 func isOff(value string) bool {
 	return slices.Contains([]string{"0", "0s", "false", "no", "off"}, strings.ToLower(value))
-}
-
-// placeOfFlag is the command's [config.FlagAdvice].
-func (a *App) placeOfFlag(name string) string {
-	flag, commands := commandsWithFlag(a.Command.Root(), name)
-	if flag == "" {
-		return ""
-	}
-	return "give " + flag + " on the command line of " + commands
 }
