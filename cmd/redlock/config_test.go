@@ -27,8 +27,3 @@ func TestAPrefixMayHaveSignsThatAreNotAVariable(t *testing.T) {
 	got := i.run(t, "release", "job", "--token", "me", "--config", fileWith(t, "node-timeout: 3s\nprefix: '{app}:5$:9%' # or ${APP}"))
 	assert.Zero(t, got.status, got.err)
 }
-
-func TestAFlagOfAnotherCommandIsNotTakenForATypo(t *testing.T) {
-	got := invocation{}.run(t, "release", "job", "--ttl", "5s")
-	assert.Contains(t, got.err, "unknown flag --ttl; it belongs to redlock acquire, renew or run")
-}

@@ -11,7 +11,6 @@ import (
 	"github.com/redlock-go/redlock/cmd/redlock/internal/ask"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/run"
-	"github.com/redlock-go/redlock/internal/config"
 )
 
 // execute runs a command line and returns the exit status; an error is printed, in one line.
@@ -113,17 +112,7 @@ func unknownCommand(c *cobra.Command, args []string) error {
 			names = append(names, sub.Name())
 		}
 	}
-	typed := cmp.Or(synonyms[args[0]], args[0])
-	advice := config.DidYouMean(typed, names)
-	if advice == "" && len(args) > 1 && !c.HasParent() { // as if redlock were flock
-		advice = "; to run one under a lock, write redlock run KEY -- command"
-	}
-	return cli.UsageError(c, "no such command"+advice)
-}
-
-// synonyms maps the words of other tools to our commands, for suggestions only.
-var synonyms = map[string]string{
-	"lock": "acquire", "unlock": "release", "extend": "renew", "exec": "run", "list": "status", "ls": "status",
+	return cli.UsageError(c, "no such command; the commands are "+strings.Join(names, ", "))
 }
 
 // flagError blames a misspelled command first, since that is why its flags are unknown.

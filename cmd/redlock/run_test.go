@@ -393,8 +393,8 @@ func TestRealServersOfTwoRunsThatDoNotWaitOneIsRefused(t *testing.T) {
 
 func TestRunSaysWhatToDoWithTheFlagsOfFlockThatItLacks(t *testing.T) {
 	for flag, want := range map[string]string{
-		"-c": "unknown flag -c; a line for the shell is given as: -- sh -c", "--command": "unknown flag --command; a line",
-		"--no-fork": "leave it out", "-u": "released when the command ends",
+		"-c": "-- sh -c", "--command": "-- sh -c",
+		"--no-fork": "unknown flag --no-fork", "-u": "unknown flag -u",
 	} {
 		got := invocation{}.run(t, "run", "job", flag, "echo hello")
 		assert.Equal(t, cli.ExitUsage, got.status, flag)

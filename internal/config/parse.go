@@ -39,6 +39,16 @@ func settingNamed(typed string) string {
 	return ""
 }
 
+var withoutSeparators = strings.NewReplacer("-", "", "_", "", " ", "")
+
+// folded makes node-timeout, NODE_TIMEOUT and nodeTimeout equal.
+func folded(name string) string { return withoutSeparators.Replace(strings.ToLower(name)) }
+
+// IsName reports whether text looks enough like the name of a flag or setting to be shown.
+func IsName(text string) bool {
+	return !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && r != '-' && r != '_' })
+}
+
 // configParser fills in settings from a YAML tree.
 type configParser struct {
 	settings Settings
