@@ -81,7 +81,7 @@ func TestUnusableSettingsAreStatusTwoAndTracedToTheirLine(t *testing.T) {
 		"cacert: missing.pem":     "line 2: cacert: open missing.pem",
 		"cert: a.pem":             "the config file's cert and the config file's key belong together",
 		"node-timeout: 1us":       "line 2: node-timeout: 1µs is outside",
-		"password: @s3cret":       "line 2: password: YAML reads",
+		"password: @s3cret":       "line 2: not valid YAML",
 		"cacert: $CA/missing.pem": "write it out\n",
 	} {
 		for _, mode := range []string{"-c=1", "-sweep=callers"} {

@@ -315,6 +315,19 @@ func (w *interrupting) Write(p []byte) (int, error) {
 	return w.Builder.Write(p)
 }
 
+func TestAnInvalidNodeIsStatusTwoAndNamedWithoutItsPassword(t *testing.T) {
+	for list, want := range map[string]string{
+		"redis://u:s3cret@localhost:99999": "number 1", "redis://u:s3cret@localhost:1/x": "number 1", "unix://s3cret": "number 1",
+		"redis://localhost:1?timeout=s3cret": "number 1: parameter", "http://u:s3cret@localhost:1": "number 1",
+		"redis://u:s3cret/@localhost:1": "number 1", "redis://u:s3cret@localhost:1,rediss://localhost:1/1": "number 1 and number 2",
+	} {
+		status, stdout, stderr := runWith(t.Context(), []string{"-nodes", list})
+		require.Equal(t, exitUsage, status, list)
+		require.Contains(t, stderr, "-nodes: "+want)
+		require.NotContains(t, stdout+stderr, "s3cret")
+	}
+}
+
 func TestAWrongPasswordIsShownWithItsAdviceWhileCallersStillWait(t *testing.T) {
 	urls, servers := givenNodes(t, 1)
 	servers[0].RequireAuth("right")

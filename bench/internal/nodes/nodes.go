@@ -11,7 +11,6 @@ import (
 
 	"github.com/redlock-go/redlock/internal/config"
 	"github.com/redlock-go/redlock/internal/test/redistest"
-	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
 // UsualCount is the number of nodes that are started if nobody asks for another.
@@ -49,16 +48,6 @@ func (set *Set) Config() config.Settings {
 	c := set.access
 	c.Nodes = set.URLs
 	return c
-}
-
-// AddrOf returns the address in a node's URL, in a spelling that can be compared. It spares its caller the type that
-// address.Parse returns, which leads to go-redis's client and so takes seconds to compile.
-func AddrOf(url string) (string, error) {
-	parsed, err := address.Parse([]string{url}, time.Second)
-	if err != nil {
-		return "", err
-	}
-	return address.Canonical(parsed[0].Addr), nil
 }
 
 // Open provides the wanted nodes. After an error nothing is left running.

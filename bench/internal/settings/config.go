@@ -19,9 +19,9 @@ func (s *Settings) takeConfig(file string, list *string) (err error) {
 	from.Flags.NodeTimeout = s.Config.NodeTimeout
 	if list != nil {
 		from.NodesFlag = "-nodes"
-		from.Flags.Nodes, err = parseNodes(*list)
+		from.Flags.Nodes, err = config.Split(*list)
 		if err != nil {
-			return err
+			return fmt.Errorf("-nodes: %w", err)
 		}
 		if i := slices.IndexFunc(from.Flags.Nodes, config.HasPassword); i >= 0 {
 			from.Warn("every user of this machine can read the password on this command line; " +
