@@ -122,18 +122,14 @@ func TestListsOfNodesMayHaveEmptyElementsAndLineEnds(t *testing.T) {
 		i.env["REDLOCK_NODES"] = text
 		assert.Zero(t, i.run(t, "status", "job").status, "%q", text)
 	}
-	for text, problem := range map[string]string{
-		`"a:1,b:1"`:     "number 1 begins with a quotation mark; give the list without quotes",
-		"a:1,“b:1”":     "number 2 begins with a quotation mark; give the list without quotes",
-		"a:1;b:1":       "number 1 has a semicolon; separate the nodes by commas",
-		"[a:1, b:1]":    "number 1 has a single bracket; give the list without brackets",
-		"a:1,b:99999":   "number 2 has no port from 1 to 65535",
-		"a:1,b:x":       "number 2 is not host:port",
-		"a:1/first":     "number 1 is not host:port",
-		"a:1,passwd=xy": "number 2 is not host:port; REDLOCK_PASSWORD is for the password",
+	for text, number := range map[string]string{
+		`"a:1,b:1"`: "1", "a:1,“b:1”": "2", "a:1;b:1": "1", "[a:1, b:1]": "1", "a:1,b:99999": "2", "a:1,b:x": "2", "a:1/first": "1",
+		"a:1,passwd=xy": "2",
 	} {
 		i.env["REDLOCK_NODES"] = text
-		assert.Equal(t, outcome{cli.ExitUsage, "", "redlock: REDLOCK_NODES: " + problem + "\n"}, i.run(t, "status", "job"))
+		got := i.run(t, "status", "job")
+		assert.Equal(t, cli.ExitUsage, got.status)
+		assert.Contains(t, got.err, "REDLOCK_NODES: number "+number+": not of the form host:port")
 	}
 }
 

@@ -41,7 +41,7 @@ func TestUsernameOfTheEnvironmentGoesWithPasswordOfTheFile(t *testing.T) {
 
 func TestUnusableSettingsAreTracedToTheirLine(t *testing.T) {
 	for content, want := range map[string]string{
-		"nodes: [127.0.0.1:1, 6379]":             "line 1: nodes: number 2 is a bare number",
+		"nodes: [127.0.0.1:1, 6379]":             "line 1: nodes: number 2: not of the form host:port",
 		"nodes: 127.0.0.1:1\nnode-timeout: 1us":  "line 2: node-timeout: 1µs is outside",
 		"nodes: 127.0.0.1:1\nrestart-guard: on":  "line 2: restart-guard: takes auto",
 		"nodes: 127.0.0.1:1\ncacert: -----BEGIN": "line 2: cacert: takes the name of a file",
@@ -169,12 +169,12 @@ func TestURLsWithoutAHostKeepTheirMeaningWhenThePasswordIsAdded(t *testing.T) {
 func TestAPasswordThatIsCutByASeparatorIsNotShownAsAParameter(t *testing.T) {
 	for _, list := range []string{"redis://:1?hunter=a,b@127.0.0.1:1", "redis://:1?hunter=a b@127.0.0.1:1"} {
 		got := invocation{env: map[string]string{"REDLOCK_NODES": list}}.run(t, "status", "job")
-		assert.Contains(t, got.err, "percent-encoded")
+		assert.Contains(t, got.err, "percent-encode")
 		assert.NotContains(t, got.err, "hunter")
 	}
 }
 
-func TestConnectionStringIsAnsweredWithItsURLWhereverNodesAreGiven(t *testing.T) {
+func TestConnectionStringIsRefusedWithTheFormOfAURLWhereverNodesAreGiven(t *testing.T) {
 	const text = "127.0.0.1:1,ssl=true,password=hunter://a@hunter=,defaultDatabase=2"
 	for _, got := range []outcome{
 		invocation{}.run(t, "status", "job", "--nodes", text),
@@ -183,7 +183,7 @@ func TestConnectionStringIsAnsweredWithItsURLWhereverNodesAreGiven(t *testing.T)
 		invocation{}.run(t, "status", "job", "--config", fileWith(t, "nodes: ["+text+"]")),
 	} {
 		assert.Equal(t, cli.ExitUsage, got.status)
-		assert.Contains(t, got.err, "write rediss://127.0.0.1:1/2 instead, and put the password in REDLOCK_PASSWORD")
+		assert.Regexp(t, `number 2: .*/database.*rediss://`, got.err)
 		assert.NotContains(t, got.err, "hunter")
 	}
 }

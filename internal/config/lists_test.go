@@ -85,3 +85,13 @@ func TestInsideARunWithTLSNoPasswordGoesToABareAddressUnencrypted(t *testing.T) 
 		assert.Equal(t, c.refused, err != nil, "%+v: %v", c, err)
 	}
 }
+
+func TestAnElementThatTheLibraryWouldTakeForAnotherHostIsRefused(t *testing.T) {
+	for _, node := range []string{
+		"6379", ":6379", "u@", "/2", "-b:1", `"b:1"`, `"redis://b"`, "redis://b”", "password=hunter@hunter", "u;hunter@b", "b?db=2", "[b:1",
+	} {
+		_, err := Split("a:1," + node)
+		require.ErrorContains(t, err, "number 2", node)
+		assert.NotContains(t, err.Error(), "hunter")
+	}
+}

@@ -1,19 +1,15 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 
 	"github.com/redlock-go/redlock/internal/transport/address"
 )
-
-// PasswordAdvice says where the tools want a password that was given with the nodes.
-const PasswordAdvice = "put the password in REDLOCK_PASSWORD"
 
 // ListAdvice says how to write a list of nodes so that no shell splits it.
 const ListAdvice = "give all nodes in one list, without blanks or a final comma"
@@ -28,13 +24,11 @@ const CutList = "ends in a comma, so further nodes may have been cut off at a bl
 // separate elements, and some are empty. Errors give an element's number and not its text, which
 // may hold a password.
 func Split(list string) ([]string, error) {
-	if err := address.RefuseConnectionString(list, PasswordAdvice); err != nil {
-		return nil, err
-	}
 	elements := elementsOf(list)
-	for i, e := range elements {
-		if problem := misspelt(e); problem != "" {
-			return nil, fmt.Errorf("number %d %s", i+1, problem)
+	for i, node := range elements {
+		if bare, _, badMark := address.CutMark(node); !mayBeNode(bare) {
+			return nil, fmt.Errorf("number %d: %w; separate nodes by commas, and write them without quotes, brackets or blanks",
+				i+1, cmp.Or(badMark, address.Malformed()))
 		}
 	}
 	return elements, nil
@@ -47,53 +41,14 @@ func elementsOf(list string) []string {
 
 const quotes = "\"'`“”‘’"
 
-// misspelt says how the name of a node is wrong; "" if nothing is, or if the library has to
-// judge a URL.
-func misspelt(node string) string {
-	first, _ := utf8.DecodeRuneInString(node)
-	last, _ := utf8.DecodeLastRuneInString(node)
-	bare, _, badMark := address.CutMark(node)
-	switch {
-	case strings.ContainsRune(quotes, first):
-		return "begins with a quotation mark; give the list without quotes"
-	case strings.ContainsRune(quotes, last):
-		return "ends with a quotation mark; give the list without quotes"
-	case first == '-':
-		return "begins with a dash; in a YAML list, align the dashes and put a space after each"
-	case strings.Trim(node, "0123456789") == "":
-		return "is a bare number; write host:port, without a space after the colon"
-	case address.HasScheme(node):
-		return ""
-	case badMark != nil:
-		return "is not host:port; " + badMark.Error()
-	case strings.Contains(node, ";"):
-		return "has a semicolon; separate the nodes by commas"
-	case strings.Count(node, "[") != strings.Count(node, "]"):
-		return "has a single bracket; give the list without brackets"
-	case strings.Contains(bare, "?"):
-		return "has parameters but no scheme, such as redis://, or rediss:// for TLS; a URL has one host, " +
-			"and takes those of further Sentinels or servers of a Cluster as ?addr=host:port&addr=host:port"
-	case strings.Contains(bare, "="):
-		return "is not host:port; REDLOCK_PASSWORD is for the password"
+// mayBeNode reports whether the library can judge an element of a list. It would take the 6379 of "host: 6379" for a host, an
+// empty host for localhost, and the end of "password=a@b" for a host, which errors would show.
+func mayBeNode(node string) bool {
+	if strings.Trim(node, quotes) != node || strings.HasPrefix(node, "-") || strings.Trim(node, "0123456789") == "" {
+		return false
 	}
 	u, err := url.Parse("redis://" + node)
-	if err != nil || !isPlainHost(u) {
-		return "is not host:port"
-	}
-	if u.Port() != "" && !isPort(u.Port()) {
-		return "has no port from 1 to 65535"
-	}
-	return ""
-}
-
-// isPlainHost reports whether a URL has a host, and no other path than the number of a database.
-func isPlainHost(u *url.URL) bool {
-	return u.Hostname() != "" && strings.Trim(u.Path, "/0123456789") == ""
-}
-
-func isPort(text string) bool {
-	port, err := strconv.Atoi(text)
-	return err == nil && 1 <= port && port <= 65535
+	return address.HasScheme(node) || err == nil && u.Hostname() != "" && !strings.ContainsAny(node, "?=;")
 }
 
 // url completes the name of a node to a URL, and tells which of its passwords can change. A name that cannot be parsed

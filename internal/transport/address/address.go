@@ -5,12 +5,10 @@
 //	names, err := address.NamesOf(clients)
 //
 // Only Dialer and the results of Node.Settings and Node.NewClient connect. Errors show only the hosts and ports of a
-// URL, the path of a socket, the name of a Sentinel set or of a parameter, or the URLs that stand for a connection
-// string.
+// URL, the path of a socket, or the name of a Sentinel set or of a parameter.
 package address
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -55,8 +53,11 @@ func Parse(urls []string, nodeTimeout time.Duration) ([]Node, error) {
 			raw = "redis://" + raw
 		}
 		n, err := parse(strings.Clone(raw)) // the node keeps parts of it
+		if err != nil && strings.TrimSpace(raw) != raw {
+			err = errors.New("the address begins or ends with a newline or a space; remove it")
+		}
 		if err != nil {
-			return nil, refusal(urls, i, err)
+			return nil, invalid(i, err)
 		}
 		Tuned(n.Options, nodeTimeout)
 		n.resolver = new(lookup.Resolver)
@@ -99,20 +100,6 @@ func RefusePartialTLS(nodes []string) error {
 	}
 	return fmt.Errorf("number %d has no scheme, so it would be reached unencrypted although another node uses TLS; "+
 		"write rediss:// before each node, or redis:// where you want no TLS", bare+1)
-}
-
-// refusal explains why urls[i] is invalid. A connection string comes whole, or split at its commas.
-func refusal(urls []string, i int, cause error) error {
-	const advice = "add the password, percent-encoded, before the host, as in user:password@host"
-	if trimmed := strings.TrimSpace(urls[i]); trimmed != urls[i] && (isHostAndPort(trimmed) || isComplete(trimmed)) {
-		return invalid(i, errors.New("the address begins or ends with a newline or a space; remove it"))
-	}
-	if strings.Contains(urls[i], ",") {
-		cause = cmp.Or(RefuseConnectionString(urls[i], advice), cause)
-	} else if err := RefuseConnectionString(strings.Join(urls, ","), advice); err != nil {
-		return fmt.Errorf("redlock: urls: %w", err)
-	}
-	return invalid(i, cause)
 }
 
 func invalid(i int, cause error) error { return fmt.Errorf("redlock: %s: %w", phrase.Node(i), cause) }

@@ -40,7 +40,7 @@ func TestAURLThatCannotBeUsedIsNamedByItsPosition(t *testing.T) {
 	} {
 		t.Run(bad, func(t *testing.T) {
 			_, err := Parse([]string{"redis://" + closedPort, bad}, time.Second)
-			requireNames(t, err, "urls[1]: ", form, "rediss://", "percent-encoded")
+			requireNames(t, err, "urls[1]: ", form, "rediss://", "percent-encode")
 		})
 	}
 }

@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/phrase"
 )
 
 // kind says whether a URL names one server, a Sentinel set or a Cluster. Its value is the scheme's suffix, such as "+cluster".
@@ -62,52 +63,27 @@ func readCluster(raw string) (Node, error) {
 	return Node{Options: &redis.Options{Addr: o.Addrs[0], ClientName: o.ClientName, TLSConfig: o.TLSConfig}, cluster: o}, nil
 }
 
-func (k kind) malformed() error {
-	const encode = " (special characters in user and password must be percent-encoded)"
+// form returns the one description of this kind of URL. It shows where each setting of another library goes, because a user who
+// only removed dbindex=2 would lock beside the holders in database 2, and one who removed ssl=true would expose the password.
+func (k kind) form() string {
+	shape := "host:port, redis://[user:password@]host[:port][/database], unix:///path[?db=database], " +
+		"redis+sentinel://host:port?master_name=NAME or redis+cluster://host:port, " +
+		"with rediss://, rediss+sentinel:// or rediss+cluster:// for TLS"
 	switch k {
 	case sentinelSet:
-		return errors.New("not of the form redis+sentinel://host[:port][/database]?master_name=NAME" +
-			"[&addr=host:port][&password=…], or rediss+sentinel:// for TLS" + encode)
+		shape = "redis+sentinel://[user:password@]host[:port][/database]?master_name=NAME[&addr=host2:port][&username=…&password=…], " +
+			"or rediss+sentinel:// for TLS, with the Sentinels' login first and the primary's last"
 	case cluster:
-		return errors.New("not of the form redis+cluster://[user:password@]host[:port][?addr=host:port], " +
-			"or rediss+cluster:// for TLS" + encode)
+		shape = "redis+cluster://[user:password@]host[:port][?addr=host2:port], or rediss+cluster:// for TLS, always in database 0"
 	}
-	return errMalformed
+	return fmt.Sprintf("%s (percent-encode special characters in a login, mark a distant node with ?%s, "+
+		"and give a key prefix with %v, and certificates with %v)", shape, Mark, phrase.KeyPrefix, phrase.Certificates)
 }
 
-// severalHosts returns an error if a Sentinel or Cluster URL has hosts separated by commas, as other libraries allow,
-// and otherwise nil. The error shows the hosts only if none of them can be a piece of a password.
-func (k kind) severalHosts(raw string) error {
-	_, rest, _ := strings.Cut(raw, "://")
-	end := strings.IndexAny(rest+"/", "/?#")
-	login, list := "", rest[:end]
-	if _, hosts, found := strings.CutLast(list, "@"); found {
-		login, list = "user:password@", hosts
-	}
-	if k == server || !strings.Contains(list, ",") || strings.Contains(rest[end:], "@") {
-		return nil
-	}
-	hosts := strings.Split(list, ",")
-	mayBeSecret := func(host string) bool {
-		return !plainHost.MatchString(host) || strings.Contains(host, ":") && !usualPort.MatchString(host)
-	}
-	if len(hosts) > mostAddresses || slices.ContainsFunc(hosts, mayBeSecret) {
-		hosts = []string{"host:port", "host2:port"}
-	}
-	var query []string
-	port := ":6379"
-	if k == sentinelSet {
-		query, port = []string{"master_name=NAME"}, ":26379"
-	}
-	for _, host := range hosts[1:] {
-		if !strings.Contains(host, ":") {
-			host += port
-		}
-		query = append(query, "addr="+host)
-	}
-	return fmt.Errorf("a URL has only one host before its parameters; write %s%s://%s%s?%s, and keep any database and other parameters",
-		schemeFor(AsksForTLS(raw)), k, login, hosts[0], strings.Join(query, "&"))
-}
+func (k kind) malformed() error { return errors.New("not of the form " + k.form()) }
+
+// Malformed returns the error for a text that is not the address of a node.
+func Malformed() error { return server.malformed() }
 
 // checkAddressCount refuses a URL with so many Sentinels or servers of a Cluster that asking them would not end in time.
 func (k kind) checkAddressCount(parameters []parameter) error {
@@ -125,13 +101,6 @@ func (k kind) checkAddressCount(parameters []parameter) error {
 		cure = "list a few servers of the Cluster, which tell the others"
 	}
 	return fmt.Errorf("the URL has %d addresses, but the limit is %d; %s", addresses, mostAddresses, cure)
-}
-
-func schemeFor(usesTLS bool) string {
-	if usesTLS {
-		return "rediss"
-	}
-	return "redis"
 }
 
 // Valkey has several databases even in a Cluster, so other clients may hold their locks in one of those.

@@ -1,7 +1,6 @@
 package address
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -12,13 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
-
-	"github.com/redlock-go/redlock/internal/phrase"
 )
-
-var errMalformed = errors.New("not of the form host:port, redis://[user:password@]host[:port][/database], rediss:// for TLS, " +
-	"unix:///path, redis+sentinel://host:port?master_name=NAME or redis+cluster://host:port " +
-	"(special characters in user and password must be percent-encoded)")
 
 // schemes maps the schemes of URLs to the names that go-redis has for them.
 var schemes = map[string]string{"redis": "redis", "rediss": "rediss", "valkey": "redis", "valkeys": "rediss",
@@ -34,17 +27,17 @@ func parse(raw string) (Node, error) {
 	plainScheme, k := splitScheme(scheme)
 	u, err := url.Parse(raw)
 	if err != nil || u.Scheme == "" {
-		return Node{}, cmp.Or(k.severalHosts(raw), k.malformed())
+		return Node{}, k.malformed()
 	}
 	u.Scheme = plainScheme
 	parameters := parametersOf(u.RawQuery)
 	cutsPassword := k == sentinelSet && strings.Contains(raw, "#")
 	mayMisreadPassword := cutsPassword || endsPasswordLate(u, parameters)
 	if !plainPlace(u) || mayMisreadPassword {
-		return Node{}, cmp.Or(k.severalHosts(raw), k.malformed())
+		return Node{}, k.malformed()
 	}
 	if strayPassword.MatchString(u.Path) {
-		return Node{}, errors.New("the path seems to include a password; write " + k.login(u.Scheme))
+		return Node{}, errors.New("the path seems to include a password; the form is " + k.form())
 	}
 	if err := k.checkAddressCount(parameters); err != nil {
 		return Node{}, err
@@ -157,7 +150,7 @@ func (k kind) effectiveQuery(parameters []parameter, scheme string) (string, err
 		isRepeated := slices.ContainsFunc(parameters[i+1:], func(later parameter) bool { return later.name == p.name })
 		switch {
 		case !k.knows(p.name):
-			return "", k.unknownParameter(p, i+1, afterPassword, scheme)
+			return "", k.unknownParameter(p, i+1, afterPassword)
 		case isRepeated && p.name != "addr": // skip p, because the last parameter of a name counts
 		case !k.takes(p.text):
 			return "", fmt.Errorf("parameter %s has an invalid value; correct it", p.name)
@@ -193,53 +186,12 @@ func (k kind) takes(query string) bool {
 var nameAndValue = regexp.MustCompile(
 	`^([A-Z]{1,12}|[A-Z]?[a-z]{1,16})([_.-][a-zA-Z]{1,16}|[A-Z][a-z]{1,16}){0,4}=[^=]`)
 
-func (k kind) unknownParameter(p parameter, number int, afterPassword bool, scheme string) error {
-	advice := k.inPlaceOf(p, scheme)
+func (k kind) unknownParameter(p parameter, number int, afterPassword bool) error {
+	what := p.name + " is unknown"
 	if afterPassword || !nameAndValue.MatchString(p.text) {
-		return fmt.Errorf("parameter number %d is unknown, and not shown because it may be a password; %s", number, advice)
+		what = fmt.Sprintf("number %d is unknown, and not shown because it may be a password", number)
 	}
-	return fmt.Errorf("parameter %s is unknown; %s", p.name, advice)
-}
-
-// inPlaceOf says what to write for a parameter of another library. A user who just removed dbindex=2 would lock beside
-// the holders in database 2, and one who removed ssl=true would send the password unencrypted.
-func (k kind) inPlaceOf(p parameter, scheme string) string {
-	has := func(pattern string) bool { return regexp.MustCompile("(?i)" + pattern).MatchString(p.name) }
-	isDatabase := has(`^(redis|default)?.?db|database|^(select|index)$`)
-	isAboutTLS := has(`ssl|tls|secure|cert|verify|^ca.?(file|path)|^scheme$`)
-	switch {
-	case isAboutTLS && AsksForTLS(scheme+"://"):
-		return fmt.Sprintf("remove it, and give any certificates with %v, or skip_verify=true to check none", phrase.Certificates)
-	case has(`^(use.?)?(ssl|tls|cluster|sentinel)$`) && strings.HasSuffix(strings.ToLower(p.text), "=false"):
-	case isAboutTLS:
-		return fmt.Sprintf("for TLS, begin the URL with rediss%s:// instead, and give any certificates with %v", k, phrase.Certificates)
-	case has(`user(.?name)?$|pass|pwd|auth`):
-		return "write " + k.login(scheme)
-	case isDatabase && k == cluster:
-		return onlyDatabaseZero
-	case isDatabase:
-		return "write the database as db=NUMBER instead"
-	case has(`prefix|namespace`):
-		return fmt.Sprintf("if it is a prefix for keys, give it with %v instead", phrase.KeyPrefix)
-	case has(`master|sentinel|service|cluster|^(addr|host)(s?$|\[)`) && scheme != "unix" && !has(`timeout`):
-		return fmt.Sprintf("write a Sentinel set as %[1]s+sentinel://host:26379?master_name=NAME&addr=host2:26379, "+
-			"a Cluster as %[1]s+cluster://host:port?addr=host2:port, or one server as %[1]s://host:port, "+
-			"and keep the login and the database", scheme)
-	}
-	used := slices.DeleteFunc(slices.Clone(effective), func(name string) bool { return !k.knows(name) })
-	return "remove it, unless it chooses the server, the database, a key prefix, TLS or the login " +
-		"(the parameters of go-redis are accepted, and these are used: " + strings.Join(append(used, Mark), ", ") + ")"
-}
-
-// login returns, for error messages, how to write the user and the password in this kind of URL.
-func (k kind) login(scheme string) string {
-	switch {
-	case k == sentinelSet:
-		return scheme + "+sentinel://user:password@host for the Sentinels, and &username=…&password=… for the primary"
-	case scheme == "unix":
-		return "unix://user:password@/path"
-	}
-	return scheme + string(k) + "://user:password@host"
+	return fmt.Errorf("parameter %s; keep its meaning in the form %s", what, k.form())
 }
 
 // isHostAndPort reports whether raw is an address as go-redis takes it. A bare name is not, because it may be a part of

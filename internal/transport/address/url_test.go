@@ -59,10 +59,10 @@ func TestURLsThatDependOnTheVersionOfTheClientLibraryMeanTheSameAsToIt(t *testin
 
 func TestAFaultyParameterIsNamedWithoutItsValue(t *testing.T) {
 	for query, want := range map[string]string{
-		"ssl_cert_reqs=hunter":       "parameter ssl_cert_reqs is unknown; for TLS",
+		"ssl_cert_reqs=hunter":       "parameter ssl_cert_reqs is unknown",
 		"db=1&connectTimeout=hunter": "parameter connectTimeout is unknown",
 		"DB=1":                       "parameter DB is unknown",
-		"password=a&hunter=b":        "parameter password is unknown; write redis://user:password@host",
+		"password=a&hunter=b":        "parameter password is unknown",
 		"db=hunter":                  "parameter db has an invalid value",
 		"db=1;hunter":                "parameter db has an invalid value",
 		"pool_size=hunter":           "parameter pool_size has an invalid value",
@@ -82,26 +82,25 @@ func TestAFaultyParameterIsNamedWithoutItsValue(t *testing.T) {
 	}
 }
 
-func TestAdviceOnAParameterOfAnotherLibraryKeepsItsMeaning(t *testing.T) {
+func TestTheRefusalOfAnotherLibrarysFormShowsHowToKeepItsMeaning(t *testing.T) {
 	for want, urls := range map[string]string{
-		"db=NUMBER": `redis://h?dbindex=2 redis://h?database=2 redis://h?DB=2 redis://h?defaultDatabase=2 unix:///s?db_index=2
-			redis+sentinel://h?master_name=m&password=p&database=2`,
-		"clients of another": `redis+cluster://h?db=2 redis+cluster://h?database=2 redis+cluster://h/2`,
-		"WithKeyPrefix":      `redis://h?keyPrefix=a: redis://h?prefix=a: redis://h?key_prefix=a: redis://h?namespace=a`,
-		"with rediss://":     `redis://h?ssl=true redis://h?tls redis://h?useSsl=true redis://h?ssl[cafile]=a redis://h?scheme=tls`,
-		"rediss+cluster://":  `redis+cluster://h?ssl=true rediss://h?redis_cluster=1 rediss://h?addr=i:1 rediss-cluster://h,i`,
-		"rediss+sentinel://": `rediss://h?master_name=m rediss://h?sentinelMasterId=m rediss://h?service_name=m
-			rediss://h?redis_sentinel=m rediss://h?host[i:26379] rediss+sentinel://h?sentinel_password=p rediss-sentinel://h,i`,
-		"rediss://user:password@": `rediss://h?password=p rediss://h?auth=p rediss://h?auth[]=p rediss://h?user=u`,
-		"unix://user:password@":   `unix:///s?password=p`,
-		"keep any database":       `redis+sentinel://h,i/2?master_name=m`,
-		"remove it, unless": `redis://h?readBufferSize=1 redis://h?useReplicas=true redis://h?port=1
-			redis://h?ssl=false redis://h?cluster=False redis+sentinel://h?master_name=m&sentinel_timeout=3`,
-		"remove it, and give": `rediss://h?ssl_cert_reqs=none rediss+cluster://h?ssl=true`,
+		"[/database]":        `redis://h?dbindex=2 a:1,defaultDatabase=2 redis+sentinel://h?master_name=m&password=hunter&database=2`,
+		"?db=":               `unix:///s?db_index=2`,
+		"database 0":         `redis+cluster://h?db=2 redis+cluster://h?database=2 redis+cluster://h/2`,
+		"WithKeyPrefix":      `redis://h?keyPrefix=a: a:1,prefix=a: redis+cluster://h?namespace=a`,
+		"rediss://":          `redis://h?ssl=true a:1,ssl=true,password=hunter password=hunter@hunter,a:1 rediss://:hunter@a/2,abortConnect=false`,
+		"rediss+cluster://":  `redis+cluster://h?ssl=true rediss://h?addr=i:1 rediss-cluster://h,i`,
+		"rediss+sentinel://": `rediss://h?master_name=m rediss+sentinel://h?sentinel_password=hunter rediss-sentinel://h,i`,
+		"user:password@":     `rediss://h?password=hunter rediss://h?auth[]=hunter`,
+		"addr=host2":         `redis+sentinel://h,i/2?master_name=m redis+cluster://u:hunter@h:1,i:1`,
+		"WithTLS":            `rediss://h?ssl_ca_certs=a.pem`,
+		Mark:                 `redis://h?gat=last`,
 	} {
 		for raw := range strings.FieldsSeq(urls) {
 			_, err := Parse([]string{raw}, time.Second)
-			assert.ErrorContains(t, err, want, raw)
+			require.ErrorContains(t, err, want, raw)
+			assert.NotContains(t, err.Error(), "hunter")
+			assert.NotContains(t, err.Error(), "remove it")
 		}
 	}
 	for _, raw := range []string{"redis://h?db=2", "unix://u:p@/s?db=2", "rediss+sentinel://h?master_name=m&db=2"} {
@@ -139,12 +138,6 @@ func TestOver99AddressesInOneURLAreRefused(t *testing.T) {
 			require.NotContains(t, err.Error(), "swordfish")
 		}
 	}
-}
-
-func TestAnErrorDoesNotAdviseAURLWithTooManyAddresses(t *testing.T) {
-	_, err := Parse([]string{"redis+sentinel://" + strings.Repeat("h:26379,", 99) + "h:26379?master_name=m"}, time.Second)
-	require.Error(t, err)
-	require.Equal(t, 1, strings.Count(err.Error(), "addr="))
 }
 
 // In quadratic time, this list would outlast the timeout of go test.
