@@ -82,7 +82,7 @@ func TestUnusableSettingsAreStatusTwoAndTracedToTheirLine(t *testing.T) {
 		"cert: a.pem":             "the config file's cert and the config file's key belong together",
 		"node-timeout: 1us":       "line 2: node-timeout: 1µs is outside",
 		"password: @s3cret":       "line 2: not valid YAML",
-		"cacert: $CA/missing.pem": "write it out\n",
+		"cacert: $CA/missing.pem": "line 2: cacert: open $CA/missing.pem",
 	} {
 		for _, mode := range []string{"-c=1", "-sweep=callers"} {
 			status, stdout, stderr := runFor(t, t.Context(), mode, "-config", tempfile.With(t, "nodes: 127.0.0.1:1\n"+line))

@@ -42,10 +42,10 @@ func TestRunOfAFileThatCannotBeExecutedSaysSo(t *testing.T) {
 	assert.Equal(t, outcome{child.ExitNotFound, "", `redlock: exec: "./missing": no such file or directory` + "\n"}, got)
 }
 
-func TestRunNamesAnInterpreterThatIsMissing(t *testing.T) {
+func TestRunPointsToAMissingInterpreter(t *testing.T) {
 	_, i := embedded(t, 1)
 	for script, want := range map[string]string{
-		"#!/bin/sh\r\necho hello\r\n": "has CRLF line endings", "#!/no/such/shell\n": "does not exist: #!/no/such/shell",
+		"#!/bin/sh\r\necho hello\r\n": "LF line endings", "#!/no/such/shell\n": "interpreter in its #! line",
 	} {
 		file := filepath.Join(t.TempDir(), "job")
 		require.NoError(t, os.WriteFile(file, []byte(script), 0o700))

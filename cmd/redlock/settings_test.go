@@ -24,7 +24,8 @@ func TestPasswordFilesAreReadOrExplained(t *testing.T) {
 	put(t, "job", "me", time.Hour, servers...)
 	for content, want := range map[string]string{
 		"\uFEFFpw\r\n": "^$", "\xff\xfep\x00w\x00\r\x00\n\x00": "^$", "\npw\n  \n": "^$",
-		"pw \r\n": "has a blank", `"pw"`: "includes the quotes", "# a\npw": "line break", "p\xe4": "not valid UTF-8",
+		"pw \r\n": "literally", `"pw"`: "literally", "# a\npw": "literally", "p\xe4": "literally", "${PW}": "literally",
+		"wrong": `or the URLs\) \(redlock check`,
 	} {
 		i.env["REDLOCK_PASSWORD_FILE"] = fileWith(t, content)
 		assert.Regexp(t, want, i.run(t, "ttl", "job").err, "%q", content)
@@ -45,7 +46,7 @@ func TestUnusableSettingsAreTracedToTheirLine(t *testing.T) {
 		"nodes: 127.0.0.1:1\nnode-timeout: 1us":  "line 2: node-timeout: 1µs is outside",
 		"nodes: 127.0.0.1:1\nrestart-guard: on":  "line 2: restart-guard: takes auto",
 		"nodes: 127.0.0.1:1\ncacert: -----BEGIN": "line 2: cacert: takes the name of a file",
-		"nodes: 127.0.0.1:1\nprefix: |\n  a\n":   `line 2: prefix: the key "a\njob" contains a control`,
+		"nodes: 127.0.0.1:1\nprefix: |\n  a\n":   `line 2: prefix: the key "a\njob" has a control`,
 	} {
 		got := invocation{}.run(t, "acquire", "job", "--ttl", "1m", "--config", fileWith(t, content))
 		assert.Equal(t, cli.ExitUsage, got.status)
@@ -64,7 +65,7 @@ func TestErrorsShowTheFullKeyAndItsOrigin(t *testing.T) {
 
 func TestKeysWithInvisiblePartsCanBeReleasedButNotLocked(t *testing.T) {
 	servers, i := embedded(t, 1)
-	for key, want := range map[string]string{"a\r": `"a\r" ends with`, "a ": `"a " begins or`, "a\tb": `"a\tb" contains`} {
+	for key, want := range map[string]string{"a\r": `"a\r" has`, "a ": `"a " has`, "a\tb": `"a\tb" has`} {
 		assert.Contains(t, i.run(t, "acquire", key, "--ttl", "1m").err, want)
 		assert.Contains(t, i.run(t, "run", key, "--", "true").err, want)
 		put(t, key, "me", time.Hour, servers...)
@@ -75,10 +76,10 @@ func TestKeysWithInvisiblePartsCanBeReleasedButNotLocked(t *testing.T) {
 
 func TestAKeyThatBeginsWithATypographicDashCanBeReleasedButNotLocked(t *testing.T) {
 	servers, i := embedded(t, 1)
-	for key, flag := range map[string]string{"\u2013min-hold": "--min-hold", "\u2014max\u2011hold": "--max-hold", "\u2212n": "-n"} {
+	for _, key := range []string{"\u2013min-hold", "\u2014max\u2011hold", "\u2212n"} {
 		for _, got := range []outcome{i.run(t, "acquire", key, "--ttl", "1m"), i.run(t, "run", key, "5m", "job", "--", "true")} {
 			assert.Equal(t, cli.ExitUsage, got.status)
-			assert.Contains(t, got.err, "type "+flag+" with")
+			assert.Contains(t, got.err, "plain hyphens")
 		}
 		put(t, key, "me", time.Hour, servers...)
 		assert.Zero(t, i.run(t, "status", key).status)

@@ -45,8 +45,6 @@ func (s Settings) Hint(errs ...error) string {
 		return slices.ContainsFunc(facts, func(fact error) bool { return errors.Is(err, fact) })
 	}
 	switch {
-	case s.onlyFirstHasLogin && says("NOAUTH"):
-		return firstURLHint
 	case is(phrase.CheckPassword):
 		return s.passwordFrom.hint(s.Password)
 	case is(phrase.CheckSentinelPassword):

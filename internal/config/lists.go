@@ -11,14 +11,11 @@ import (
 
 // Many programs read rediss://:password@a,b,c/2 as three hosts with TLS, one password and database 2. Here it is three nodes, of
 // which only the first has the scheme and the login, and only the last has the database. Applying them to all nodes would change
-// the quorum of lists that are in use. A missing login makes a node fail, so its error gets a hint. Missing TLS exposes the
+// the quorum of lists that are in use. A missing login only makes a node fail. But missing TLS exposes the
 // password, and a missing database selects other locks, so such lists are refused.
 
-const (
-	lastDatabaseRefusal = "only the last node has a database, so the others would use database 0; " +
-		"stop all clients and give every node the database, or if 0 is intended, add /0 to the other nodes (?db=0 to a socket)"
-	firstURLHint = "a URL's scheme and login apply only to its own node, so write a whole URL for each node"
-)
+const lastDatabaseRefusal = "only the last node has a database, so the others would use database 0; " +
+	"stop all clients and give every node the database, or if 0 is intended, add /0 to the other nodes (?db=0 to a socket)"
 
 // headOf returns the scheme and the login with which the name of a node begins, as they are written.
 func headOf(node string) string {
@@ -56,12 +53,4 @@ func endsInItsOnlyDatabase(nodes []string) bool {
 	}
 	standsApart := headOf(last) != "" && slices.ContainsFunc(others, func(node string) bool { return headOf(node) != headOf(last) })
 	return strings.Trim(databaseOf(last), "0") != "" && !standsApart
-}
-
-// onlyHead returns the scheme and login of a list's first node if all other nodes are bare addresses, and otherwise "".
-func onlyHead(nodes []string) string {
-	if len(nodes) == 1 || slices.ContainsFunc(nodes[1:], func(node string) bool { return headOf(node) != "" }) {
-		return ""
-	}
-	return headOf(nodes[0])
 }

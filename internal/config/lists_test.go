@@ -6,8 +6,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/redlock-go/redlock/internal/wire"
 )
 
 func loadList(list string, secure bool, env map[string]string) (Settings, error) {
@@ -44,17 +42,6 @@ func TestAnotherProgramsSettingForTheDatabaseOrTLSGetsTheFormThatKeepsIt(t *test
 	for text, want := range map[string]string{"db: 2": "host:6379/2", "defaultDatabase: 2": "host:6379/2", "ssl: true": "tls: true"} {
 		_, err := parseConfig([]byte(text))
 		assert.ErrorContains(t, err, want)
-	}
-}
-
-func TestANodeThatLacksTheLoginOfTheFirstGetsAHintWhenItFails(t *testing.T) {
-	for list, hinted := range map[string]bool{
-		"redis://:s3cret@a,b,c": true, ":s3cret@a,b": true, "redissvc:x@a,b": true, "redis://a,b,c": false, "rediss://a": false,
-	} {
-		s, err := loadList(list, false, nil)
-		require.NoError(t, err, "the list may be right")
-		assert.Equal(t, hinted, s.Hint(wire.Error("NOAUTH Authentication required")) == firstURLHint, list)
-		assert.Empty(t, s.Hint(wire.Error("LOADING")))
 	}
 }
 

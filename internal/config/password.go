@@ -114,18 +114,10 @@ func (o passwordOrigin) hint(password string) string {
 	if o.latest != nil {
 		password = o.latest()
 	}
-	var what string
-	switch p := password; {
-	case strings.ContainsRune(p, utf8.RuneError): // invalid bytes, or what is left of damaged UTF-16
-		what = "is not valid UTF-8"
-	case strings.ContainsAny(p, "\r\n"):
-		what = "contains a line break"
-	case textfile.HasInvisible(p): // cmd.exe writes the space of "echo secret > file"
-		what = "has a blank at one end, or a control character"
-	case strings.TrimLeft(p, quotes) != p && strings.TrimRight(p, quotes) != p:
-		what = "includes the quotes around it"
-	default:
+	isQuoted := strings.TrimLeft(password, quotes) != password && strings.TrimRight(password, quotes) != password
+	isDamaged := strings.ContainsRune(password, utf8.RuneError) // invalid bytes, or what is left of damaged UTF-16
+	if !isQuoted && !isDamaged && !textfile.HasInvisible(password) && !anyVariable.MatchString(password) {
 		return ""
 	}
-	return "the password in " + o.source + " " + what
+	return "the password in " + o.source + " is used literally, with any quotes, variables, line breaks and blanks, and as UTF-8"
 }

@@ -36,8 +36,6 @@ type Settings struct {
 	prefixSource string         // where the prefix was set
 	lines        map[string]int // the line of each setting in the file; a flag, or REDLOCK_NODES, removes its entry
 
-	onlyFirstHasLogin bool // as the nodes were written; see lists.go
-
 	passwordFrom, sentinelPasswordFrom passwordOrigin
 	secrets                            map[string]address.Secrets // the passwords that can change, by the URL of their node
 	warnLater                          func(text string)
@@ -128,7 +126,6 @@ func (from Sources) load() (Settings, error) {
 	if endsInItsOnlyDatabase(s.Nodes) {
 		return s, fmt.Errorf("%s: %s", s.Where("nodes"), lastDatabaseRefusal)
 	}
-	s.onlyFirstHasLogin = strings.HasSuffix(onlyHead(s.Nodes), "@")
 	s.secrets, s.warnLater = make(map[string]address.Secrets), from.WarnLater
 	for i, node := range s.Nodes {
 		url, secrets := s.url(node)

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
@@ -95,13 +94,8 @@ func (s Settings) tlsConfig(read func(setting, path string) ([]byte, error)) (*t
 			return nil, err
 		}
 		pair, err := tls.X509KeyPair(cert, key)
-		switch {
-		case err != nil && bytes.Contains(key, []byte("ENCRYPTED")):
-			return nil, fmt.Errorf("%s: %s has a passphrase; remove it with openssl pkey", s.Where("key"), s.Key)
-		case err != nil && strings.Contains(err.Error(), "any PEM data"):
-			return nil, fmt.Errorf("%s, %s: %w; %s", s.Where("cert"), s.Where("key"), err, saveAsPEM)
-		case err != nil:
-			return nil, fmt.Errorf("%s, %s: %w", s.Where("cert"), s.Where("key"), err)
+		if err != nil {
+			return nil, fmt.Errorf("%s, %s: %w; %s, and remove any passphrase with openssl pkey", s.Where("cert"), s.Where("key"), err, saveAsPEM)
 		}
 		c.Certificates = []tls.Certificate{pair}
 	}

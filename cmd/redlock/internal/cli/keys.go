@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -38,7 +37,7 @@ func CheckKeys(c *cobra.Command, keys []string) error {
 			return UsageError(c, invisibleIn(key))
 		case takesLock(c) && hasTypographicDash(key):
 			return UsageError(c, fmt.Sprintf("%q begins with a typographic dash, as a flag does that was copied from a web page; "+
-				"type %s with plain hyphens", key, asFlag(key)))
+				"type flags with plain hyphens", key))
 		case seen[key]:
 			return UsageError(c, fmt.Sprintf("the key %q is given twice", key))
 		}
@@ -57,15 +56,6 @@ func isDash(r rune) bool {
 // hasTypographicDash finds a flag that would be taken for a key.
 func hasTypographicDash(key string) bool { return key[0] != '-' && strings.IndexFunc(key, isDash) == 0 }
 
-// asFlag returns the flag that a key with a typographic dash was probably meant to be.
-func asFlag(key string) string {
-	name := strings.Join(strings.FieldsFunc(key, isDash), "-")
-	if len(name) == 1 {
-		return "-" + name
-	}
-	return "--" + name
-}
-
 // checkFullKeys refuses to lock keys to which the prefix adds invisible parts.
 func (a *App) checkFullKeys(s Settings) error {
 	for _, key := range a.keys() {
@@ -77,14 +67,8 @@ func (a *App) checkFullKeys(s Settings) error {
 }
 
 func invisibleIn(key string) string {
-	what := "begins or ends with a blank; remove it"
-	switch {
-	case strings.HasSuffix(key, "\r"):
-		what = "ends with a carriage return; save the file that it comes from with LF line endings"
-	case strings.ContainsFunc(key, unicode.IsControl):
-		what = "contains a control character; remove it"
-	}
-	return fmt.Sprintf("the key %q %s", key, what)
+	return fmt.Sprintf("the key %q has a control character, or a blank at one end; remove it, "+
+		"or save the file that it comes from with LF line endings", key)
 }
 
 // PatternHint returns a hint if one of the keys looks like a pattern, and otherwise "".

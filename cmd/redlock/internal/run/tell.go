@@ -1,14 +1,10 @@
 package run
 
 import (
-	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
 	"os/exec"
 	"strings"
 	"sync/atomic"
@@ -74,10 +70,11 @@ func (r *run) withHint(err error) error {
 	if lookup, ok := errors.AsType[*fs.PathError](err); ok && lookup.Op == "stat" { // it repeats the name
 		return &exec.Error{Name: name, Err: lookup.Err}
 	}
-	if start, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(err, fs.ErrNotExist) {
-		return cmp.Or(missingInterpreter(start.Path), err)
-	}
+	_, isAboutFile := errors.AsType[*fs.PathError](err)
 	switch {
+	case isAboutFile && errors.Is(err, fs.ErrNotExist): // the file was found a moment ago
+		return fmt.Errorf("%w; check that the interpreter in its #! line exists and that it has LF line endings, "+
+			"or that it is built for this system", err)
 	case errors.Is(err, exec.ErrDot): // only on Windows
 		return fmt.Errorf(`%s is in the current folder, which is not searched; write .\%s`, name, name)
 	case errors.Is(err, errBadExeFormat):
@@ -91,24 +88,6 @@ func (r *run) withHint(err error) error {
 		return fmt.Errorf("%w; a line for the shell is given as: -- sh -c '…'", err)
 	}
 	return err
-}
-
-// missingInterpreter explains why a file that exists was not found at its start. It returns nil if the file is gone.
-func missingInterpreter(path string) error {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil
-	}
-	defer func() { _ = file.Close() }()
-	first, _ := bufio.NewReader(io.LimitReader(file, 256)).ReadString('\n')
-	switch line, isScript := strings.CutPrefix(first, "#!"); {
-	case !isScript:
-		return fmt.Errorf("%s exists, but its loader does not; it may be built for another system", path)
-	case strings.HasSuffix(line, "\r\n"):
-		return fmt.Errorf("%s has CRLF line endings, so its interpreter was not found; save it with LF", path)
-	default:
-		return fmt.Errorf("the interpreter in the first line of %s does not exist: #!%s", path, strings.TrimSpace(line))
-	}
 }
 
 // note prints a line with --verbose.
