@@ -157,25 +157,13 @@ func answered(err error, prefixes ...string) bool {
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return redis.HasErrorPrefix(err, prefix) })
 }
 
-// minVersion has scripts and SET NX PX in one command. Waiting lists need waitVersion. It has
-// ZPOPMIN, and its scripts may still write after asking for the time. Only supportedVersion and later ones are tested.
-var (
-	minVersion  = []int{2, 6, 12}
-	waitVersion = []int{5, 0, 0}
-)
-
-const supportedVersion = "6.2"
+// minVersion has ZPOPMIN, and its scripts may still write after asking for the time. Only 6.2 and later are tested.
+var minVersion = []int{5, 0, 0}
 
 func (s *survey) oldVersion(f *facts) remark {
-	if !slices.Contains([]string{"redis", "valkey", "memurai"}, f.product) {
-		return remark{} // for other products the Redis version says little
-	}
-	switch {
-	case isBelow(f.redisVersion, minVersion):
-		return critical("%s lacks commands that locks need; use %s or later", f.Version, supportedVersion)
-	case isBelow(f.redisVersion, waitVersion):
-		return warning("%s has no waiting lists: locks work, but waiting callers are not woken and retry; "+
-			"use %s or later", f.Version, supportedVersion)
+	isKnown := slices.Contains([]string{"redis", "valkey", "memurai"}, f.product) // for others, the Redis version says little
+	if isKnown && isBelow(f.redisVersion, minVersion) {
+		return critical("%s lacks commands that locks need; use 6.2 or later", f.Version)
 	}
 	return remark{}
 }

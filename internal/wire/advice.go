@@ -189,7 +189,7 @@ func adviceFor(cause string) error {
 		return fmt.Errorf("this node belongs to a cluster: write %s%w", ClusterURL(addr), phrase.OrClusterClient)
 	case begins("NOAUTH"):
 		return fmt.Errorf("the node wants a password: %w", phrase.GivePassword)
-	case begins("WRONGPASS"), begins("invalid password"): // the latter before Redis 6
+	case begins("WRONGPASS"), begins("invalid password"): // the latter from proxies
 		return phrase.CheckPassword
 	case begins("WRONGTYPE"):
 		return fmt.Errorf("the key holds something else than a lock, which %w", phrase.MayBeData)

@@ -326,36 +326,27 @@ func TestMeetingEndsOnceAQuorumCanVote(t *testing.T) {
 	})
 }
 
-// stampedNil matches redis.Nil without being a server's error, so every version of go-redis puts it on all commands
-// of a pipeline whose login has failed. Since 9.24, it does that with redis.Nil itself.
-type stampedNil struct{}
-
-func (stampedNil) Error() string        { return "no such tenant" }
-func (stampedNil) Is(target error) bool { return target == redis.Nil }
-
 // OnConnect should select the database that a key names, and passes on the redis.Nil for the missing key. That looks
 // like an empty reply to each command of the greeting, and the connection is still in database 0.
 func TestLoginThatFailsWithRedisNilGrantsNoLock(t *testing.T) {
-	for name, failure := range map[string]error{"plain": redis.Nil, "on every command": stampedNil{}} {
-		for _, wrapped := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s, wrapped %v", name, wrapped), func(t *testing.T) {
-				world.Run(t, 1, func(t *testing.T, w *world.World) {
-					var client redis.UniversalClient = redis.NewClient(&redis.Options{
-						Addr: w.Nodes[0].Addr, Dialer: w.Nodes[0].Dial,
-						OnConnect: func(context.Context, *redis.Conn) error { return failure },
-					})
-					closeAndDrain(w, client, time.Minute)
-					if wrapped {
-						client = world.HiddenClient{UniversalClient: client}
-					}
-					l := w.OpenClients([]redis.UniversalClient{client})
-
-					_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
-					require.ErrorIs(t, err, redlock.ErrNoQuorum)
-					require.Empty(t, l.Stats().Nodes[0].Unguarded)
-					w.RequireNoKey("orders")
+	for _, wrapped := range []bool{false, true} {
+		t.Run(fmt.Sprint("wrapped ", wrapped), func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				var client redis.UniversalClient = redis.NewClient(&redis.Options{
+					Addr: w.Nodes[0].Addr, Dialer: w.Nodes[0].Dial,
+					OnConnect: func(context.Context, *redis.Conn) error { return redis.Nil },
 				})
+				closeAndDrain(w, client, time.Minute)
+				if wrapped {
+					client = world.HiddenClient{UniversalClient: client}
+				}
+				l := w.OpenClients([]redis.UniversalClient{client})
+
+				_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+				require.ErrorIs(t, err, redlock.ErrNoQuorum)
+				require.Empty(t, l.Stats().Nodes[0].Unguarded)
+				w.RequireNoKey("orders")
 			})
-		}
+		})
 	}
 }

@@ -22,7 +22,6 @@ func TestRealServersCheckTellsOfMissingRightsAndShowsNoPassword(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	servers := redistest.ForTest(t, 1)
-	needs(t, servers[0], 6, 2, "rights to channels")
 	rights := []any{"~*", "&*", "+set", "+get", "+del", "+exists", "+pttl", "+pexpire", "+evalsha", "+script", "+info", "+publish", "+subscribe", "+config|get", "+time",
 		"+zadd", "+zrem", "+zpopmin", "+client|tracking"}
 	for name, c := range map[string]struct {

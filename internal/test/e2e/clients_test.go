@@ -180,7 +180,6 @@ func TestRealServersEveryKindOfClientWorks(t *testing.T) {
 func TestRealServersTellWhyWaitersPoll(t *testing.T) {
 	t.Parallel()
 	s := redistest.ForTest(t, 1)[0]
-	needs(t, s, 6, 2, "rights to channels")
 	admin := plainClient(t, s)
 	require.NoError(t, admin.Set(t.Context(), "orders", "someone", 0).Err())
 	for cause, rights := range map[string][]any{

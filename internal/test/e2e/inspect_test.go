@@ -208,7 +208,6 @@ func TestRealServersInspectOutlivesAStoppedNodeAndVanishedScripts(t *testing.T) 
 func TestRealServersInspectNeedsNoMoreRightsThanLocks(t *testing.T) {
 	t.Parallel()
 	servers := redistest.ForTest(t, 3)
-	needs(t, servers[0], 6, 2, "rights to channels")
 	var poor, wrong []string
 	for _, s := range servers {
 		require.NoError(t, plainClient(t, s).Do(t.Context(), "acl", "setuser", "poor", "on", ">pw", "resetchannels", "~orders*",

@@ -24,7 +24,6 @@ func TestRealServersTheDocumentedRightsAreEnough(t *testing.T) {
 	for name, rights := range map[string]string{"with TIME": rightsOfLocks + " time", "without TIME": rightsOfLocks} {
 		t.Run(name, func(t *testing.T) {
 			servers := redistest.ForTest(t, 3)
-			needs(t, servers[0], 6, 2, "rights to channels")
 			var urls []string
 			for _, s := range servers {
 				args := []any{"acl", "setuser", "locks", "on", ">pw", "resetkeys", "resetchannels", "-@all", "~orders*", "~{orders*}:redlock-fence"}
@@ -72,7 +71,6 @@ func TestRealServersTheDocumentedRightsAreEnough(t *testing.T) {
 func TestRealServersWithoutRightsToWaitingListsStillWork(t *testing.T) {
 	t.Parallel()
 	servers := redistest.ForTest(t, 3)
-	needs(t, servers[0], 6, 2, "rights to channels")
 	var poor, rich []string
 	for i, s := range servers {
 		require.NoError(t, plainClient(t, s).Do(t.Context(), "acl", "setuser", "poor", "on", ">pw", "resetchannels", "~orders*",
@@ -116,7 +114,6 @@ var narrowRights = []any{
 // addUser creates a user with the password "pw".
 func addUser(t *testing.T, servers []*redistest.Server, name string, rights ...any) {
 	t.Helper()
-	needs(t, servers[0], 6, 2, "rights to channels")
 	plainly(t, servers, append([]any{"acl", "setuser", name, "on", ">pw"}, rights...)...)
 }
 

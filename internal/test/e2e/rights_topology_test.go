@@ -84,7 +84,6 @@ func TestClusterWorksForTheDocumentedUser(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	servers := cluster.Servers()
-	needs(t, servers[0], 6, 2, "rights to channels")
 	createDocumentedUser(t, servers, "wide", asDocumented)
 	createDocumentedUser(t, servers, "narrow", underApp)
 	createDocumentedUser(t, servers, "blind", strings.NewReplacer(" +cluster|slots", ""))
@@ -99,11 +98,10 @@ func TestClusterWorksForTheDocumentedUser(t *testing.T) {
 	}
 }
 
-// The channels to which go-redis subscribes differ between its versions, and it hides a refusal.
+// go-redis hides a refusal of the channels to which it subscribes.
 func TestSentinelsRefuseTheDocumentedUserNothingThatItNeeds(t *testing.T) {
 	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
-	needs(t, set.Primary(), 6, 2, "users on Sentinels")
 	createUser(t, set.Sentinels(), redistest.SentinelUser, documentedRules(t, redistest.SentinelUser))
 	kinds := sentinelClients(t, set, func(o *redis.FailoverOptions) {
 		o.SentinelAddrs = o.SentinelAddrs[:1]
@@ -128,7 +126,6 @@ func TestSentinelSetAndServerWorkForTheDocumentedUser(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
-	needs(t, set.Primary(), 6, 2, "rights to channels")
 	createDocumentedUser(t, set.Servers(), "wide", asDocumented)
 	createDocumentedUser(t, set.Servers(), "narrow", underApp)
 	for kind, client := range map[string]func(user string) redis.UniversalClient{

@@ -74,7 +74,6 @@ func TestRealServersWhereNoScriptMayBeCalledGrantNoLock(t *testing.T) {
 		for name, open := range openers {
 			t.Run(name+" "+rights, func(t *testing.T) {
 				r := startReal(t, 1)
-				needs(t, r.servers[0], 6, 2, "rights to channels")
 				admin := redis.NewClient(&redis.Options{Addr: r.servers[0].Addr(), Username: "admin", Password: "a"})
 				defer func() { _ = admin.Close() }()
 				plain := redis.NewClient(&redis.Options{Addr: r.servers[0].Addr()})

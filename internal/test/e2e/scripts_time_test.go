@@ -24,7 +24,6 @@ func withoutTime(t *testing.T, test func(t *testing.T, d deployment, server *red
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			server := redistest.ForTest(t, 1, args...)[0]
-			needs(t, server, 6, 2, "count of failed calls")
 			if args == nil {
 				plainly(t, []*redistest.Server{server}, "acl", "setuser", "default", "-time")
 			}

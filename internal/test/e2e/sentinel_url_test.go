@@ -25,7 +25,6 @@ func withLogin(url, login string) string { return strings.Replace(url, "://", ":
 func TestSentinelURLLeavesTheFormerPrimaryWithOnlyTheRightToAsk(t *testing.T) {
 	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
-	needs(t, set.Primary(), 6, 2, "users on Sentinels")
 	plainly(t, set.Sentinels(), "acl", "setuser", "asker", "on", ">hidden", "+sentinel|get-master-addr-by-name")
 	url := []string{withLogin(set.URL(), "asker:hidden")}
 	idle, holder := openURLs(t, url), openURLs(t, url)

@@ -60,7 +60,6 @@ func TestUndocumentedAFailoverClientHasAFixedAddress(t *testing.T) {
 func TestUndocumentedAServerChecksTheRightToACommandBeforeThatToItsKey(t *testing.T) {
 	t.Parallel()
 	s := redistest.ForTest(t, 1)[0]
-	needs(t, s, 6, 0, "users")
 	for right, deniesKey := range map[string]bool{"+eval": true, "-eval": false} {
 		require.NoError(t, plainClient(t, s).Do(t.Context(), "acl", "setuser", "u", "on", ">p", "+@all", right).Err())
 		conn := plainClient(t, s).Conn()

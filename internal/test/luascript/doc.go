@@ -2,6 +2,6 @@
 // but it makes a new interpreter for each call, which takes longer than the rest of a test. Here
 // calls reuse interpreters.
 //
-// An interpreter knows only what these scripts need: of redis call, pcall and replicate_commands,
+// An interpreter knows only what these scripts need: of redis call and pcall,
 // and no cjson. Scripts must not set global variables, because the next call would see them.
 package luascript

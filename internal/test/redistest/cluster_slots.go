@@ -28,8 +28,8 @@ func (c *Cluster) MoveSlotToNewPrimary(key string, after func(step string)) {
 func (c *Cluster) AddPrimary(start func(testing.TB, int, ...string) []*Server) int {
 	c.tb.Helper()
 	target := membersOf(c.tb, start(c.tb, 1, clusterMode...))[0]
-	// The server must stay a primary when its last slot leaves. Before Redis 6.2 it does, and lacks the setting.
-	_ = target.do("config", "set", "cluster-allow-replica-migration", "no")
+	// The server must stay a primary when its last slot leaves.
+	must(c.tb, target.do("config", "set", "cluster-allow-replica-migration", "no"))
 	must(c.tb, target.do("config", "set", "cluster-node-timeout", patientNodeTimeout.Milliseconds()))
 	for _, m := range c.members() {
 		must(c.tb, target.do("cluster", "meet", m.ip, m.port))

@@ -57,7 +57,6 @@ func parse(raw string) (Node, error) {
 	case strings.ContainsFunc(n.ClientName, func(r rune) bool { return r < '!' || r > '~' }):
 		return Node{}, errors.New("client_name has a space or another character that servers refuse; take printable ASCII")
 	}
-	n.DB = max(n.DB, 0) // go-redis stays in database 0 if the number is negative
 	n.LastGate = isMarked
 	return n, checkSet(u, n)
 }

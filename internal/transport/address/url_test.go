@@ -32,7 +32,7 @@ func TestURLsMeanTheSameAsToTheClientLibrary(t *testing.T) {
 	for _, raw := range []string{
 		"redis://", "redis:", "redis:///3", "redis://?db=3", "redis://:6380", "redis://u:p@", "redis://:p@/3",
 		"rediss://", "redis://h/3?db=", "redis://h#primary", "redis://h//3/",
-		"redis://h?db=1&db=2",
+		"redis://h?db=1&db=2", "redis://u@h?auth_empty_password=true",
 		"redis://h?client_name=app@vm", "redis://h?%64b=3", "redis://:a,b@h", "unix:/run/redis.sock",
 		"unix://localhost/run/redis.sock", "unix:///run/redis@1.sock", "unix://:p@/run/redis%401.sock?db=3",
 	} {
@@ -44,16 +44,11 @@ func TestURLsMeanTheSameAsToTheClientLibrary(t *testing.T) {
 	}
 }
 
-// go-redis 9.24 refuses a negative database, and adds a parameter for the login.
-func TestURLsThatDependOnTheVersionOfTheClientLibraryMeanTheSameAsToIt(t *testing.T) {
-	for _, raw := range []string{"redis://h/-1", "redis://h?db=-1", "redis://u@h?auth_empty_password=true"} {
-		want, wantErr := redis.ParseURL(raw)
-		got, err := parse(raw)
-		require.Equal(t, wantErr == nil, err == nil, "%s: %v", raw, err)
-		if err == nil {
-			want.DB = max(want.DB, 0)
-			assert.Equal(t, want, got.Options, raw)
-		}
+func TestANegativeDatabaseIsRefused(t *testing.T) {
+	for _, raw := range []string{"redis://h/-1", "redis://h?db=-1", "unix:///s?db=-1", "redis+sentinel://h/-1?master_name=m",
+		"redis+sentinel://h?master_name=m&db=-1"} {
+		_, err := parse(raw)
+		require.Error(t, err, raw)
 	}
 }
 

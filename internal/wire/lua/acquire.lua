@@ -22,11 +22,9 @@ local proposal = tonumber(proposalText)
 local count = proposal and #KEYS / 2 or #KEYS
 -- include: fences
 -- include: reply
-local needsTime = proposal or list
-local writesAfterTime = needsTime and redis.replicate_commands and redis.replicate_commands() -- see dateFences
 
 -- This is the usual case: one free key, and a proposal above the stored number.
-if count == 1 and proposal and writesAfterTime and not list then
+if count == 1 and proposal and not list then
 	local key, fenceKey = KEYS[1], KEYS[2]
 	local grows = readFence(fenceKey) < proposal and proposal < fenceLimit
 	if grows and redis.call('SET', key, token, 'NX', 'PX', ttl) then
@@ -62,15 +60,12 @@ local function take(first, last)
 			return nil, {err = 'FENCEFULL the next number of key ' .. which .. ' (sorted) would be 2^53 or more'}
 		end
 	end
-	local now = proposal and writesAfterTime and try('TIME') or {}
+	local now = proposal and try('TIME') or {}
 	for i = first, last do
 		redis.call('SET', KEYS[i], token, 'PX', ttl)
 		if proposal then
 			writeFence(KEYS[count + i], fence, now, fenceTTL, ttl)
 		end
-	end
-	if proposal and not writesAfterTime then
-		dateFences(count + first, count + last, fenceTTL, ttl)
 	end
 	return fence
 end

@@ -39,20 +39,3 @@ local function writeFence(key, number, now, fenceTTL, ttl)
 	end
 	redis.call('SET', key, string.format('%.0f', number), 'PX', fenceTTL)
 end
-
--- dateFences corrects the TTLs of the fence numbers under KEYS[from] to KEYS[to], which were written without knowing
--- the node's time. If the server refuses, the TTLs stay as they are.
---
--- Redis 3.2 to 4 refuse writes after TIME unless the script has called replicate_commands. A server that lacks
--- replicate_commands either does not need the call, or never allows writes after TIME. On those servers, the scripts
--- write the numbers first and call dateFences afterwards.
-local function dateFences(from, to, fenceTTL, ttl)
-	local now = redis.pcall('TIME')
-	if not now[1] then
-		return
-	end
-	for i = from, to do
-		local left = ttlOfFence(readFence(KEYS[i]), now, fenceTTL, ttl)
-		redis.pcall('PEXPIRE', KEYS[i], left)
-	end
-end

@@ -1,5 +1,5 @@
 -- This file puts the caller into the waiting list, for acquire and share at a gate. It uses the script's locals try,
--- ttl, list and writesAfterTime, and must be included after reply.lua, turns.lua and moving.lua.
+-- ttl and list, and must be included after reply.lua, turns.lua and moving.lua.
 local entry = ARGV[6] or '' -- the caller's name in the list, or '' if it does not wait
 local since = ARGV[7] -- when the caller first entered the list, in µs; '' for now
 local polls = ARGV[8] == 'polls' -- whether the caller cannot hear wake-ups
@@ -17,7 +17,7 @@ local function orNow(arrival)
 	if arrival ~= '' then
 		return arrival
 	end
-	local now = writesAfterTime and try('TIME') or {}
+	local now = try('TIME')
 	return now[1] and string.format('%.0f', now[1] * 1000000 + now[2]) or callersTime
 end
 

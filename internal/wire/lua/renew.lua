@@ -21,7 +21,6 @@ local notThere = 3 -- a key is missing, and nothing was done
 local noKey = -2 -- as a PTTL
 local count = isFenced and #KEYS / 2 or #KEYS
 -- include: fences
-local writesAfterTime = isFenced and redis.replicate_commands and redis.replicate_commands() -- see dateFences
 
 -- Read everything first.
 local missing, shortest, ours, left = false, nil, {}, {}
@@ -82,13 +81,9 @@ for i = 1, count do
 end
 
 -- Write the numbers.
-local now = writesAfterTime and redis.pcall('TIME') or {}
+local now = isFenced and redis.pcall('TIME') or {}
 for i = count + 1, #KEYS do
 	writeFence(KEYS[i], math.max(numbers[i], fence), now, fenceTTL, longest)
-end
-
-if isFenced and not writesAfterTime then
-	dateFences(count + 1, #KEYS, fenceTTL, longest)
 end
 
 if missing then

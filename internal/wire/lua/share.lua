@@ -16,7 +16,6 @@ local deleted, missing, wokeWaiter = 1, 2, 4 -- release, which also uses otherTo
 local marker = 'readers/redlock-shared-holders'
 local try = redis.pcall
 -- include: reply
-local writesAfterTime = not redis.replicate_commands or redis.replicate_commands() -- Redis 3.2 to 4 need this call
 local holder = redis.call('GET', key)
 local open = not holder or holder == marker -- no writer has the key
 local time = try('TIME')
