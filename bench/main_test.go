@@ -234,7 +234,7 @@ func TestNoLockAtAllIsStatusOneWithTheReason(t *testing.T) {
 	require.Equal(t, exitNothing, status)
 	require.Contains(t, stderr, "no lock could be taken; 0 of 2 nodes answered pings, 2 needed: ")
 	require.Contains(t, stderr, "refused")
-	require.Regexp(t, `^bench: warning: .* REDLOCK_PASSWORD instead\nbench: first failure .*\nbench: no lock .*\n$`, stderr, "a line for each")
+	require.Regexp(t, `^bench: warning: .* REDLOCK_PASSWORD.*\nbench: first failure .*\nbench: no lock .*\n$`, stderr, "a line for each")
 	require.NotContains(t, stderr, "s3cret")
 	require.Nil(t, r.Floor)
 	require.Len(t, r.Failures, 1)

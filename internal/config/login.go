@@ -19,14 +19,6 @@ func HasPassword(node string) bool {
 	return err == nil && (hasDataPassword(u) || hasSentinelPassword(u))
 }
 
-// PasswordVariable returns the variable for a password that the name of a node includes.
-func PasswordVariable(node string) string {
-	if u, err := url.Parse(node); err == nil && hasSentinelPassword(u) {
-		return "REDLOCK_SENTINEL_PASSWORD"
-	}
-	return "REDLOCK_PASSWORD"
-}
-
 // hasDataPassword reports whether a URL includes the password of the servers that store the locks. That of a Sentinel
 // set has it in a parameter, and the Sentinels' own before the host.
 func hasDataPassword(u *url.URL) bool {

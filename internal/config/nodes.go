@@ -11,6 +11,9 @@ import (
 	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
+// PasswordVariables names the places for a password that was given on the command line.
+const PasswordVariables = "REDLOCK_PASSWORD, or REDLOCK_SENTINEL_PASSWORD for the Sentinels' own"
+
 // ListAdvice says how to write a list of nodes so that no shell splits it.
 const ListAdvice = "give all nodes in one list, without blanks or a final comma"
 
@@ -27,7 +30,7 @@ func Split(list string) ([]string, error) {
 	elements := elementsOf(list)
 	for i, node := range elements {
 		if bare, _, badMark := address.CutMark(node); !mayBeNode(bare) {
-			return nil, fmt.Errorf("number %d: %w; separate nodes by commas, and write them without quotes, brackets or blanks",
+			return nil, fmt.Errorf("number %d: %w; separate nodes by commas, without quotes, brackets or blanks, and move any options into URLs",
 				i+1, cmp.Or(badMark, address.Malformed()))
 		}
 	}

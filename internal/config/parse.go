@@ -65,7 +65,7 @@ func parseConfig(data []byte) (Settings, error) {
 	text := strings.ToValidUTF8(string(textfile.Decode(data)), "\uFFFD")
 	text = strings.TrimSuffix(text, "\x1a") // copy /a appends Ctrl-Z
 	text = tabsBeforeNothing.ReplaceAllString(text, "$1")
-	text = strings.ReplaceAll(text, "?", questionMark)
+	text = markInWord.ReplaceAllString(text, "${1}"+questionMark)
 	p := configParser{
 		settings: Settings{lines: map[string]int{}},
 		lines:    strings.SplitAfter(text, "\n"),
@@ -114,12 +114,12 @@ func (p *configParser) mapping(m *yaml.Node) error {
 // unknownSetting says how to keep the database and TLS. A user who only removed "db: 2" would lock beside the other clients, and one
 // who removed "ssl: true" would send the password unencrypted.
 func unknownSetting(key, value *yaml.Node) error {
-	if !IsName(key.Value) || value.Tag == "!!null" { // in {password: a,b}, b is a key without a value
-		return fmt.Errorf("line %d: unknown setting; %s", key.Line, form)
+	what := "unknown setting"
+	if IsName(key.Value) && value.Tag != "!!null" { // in {password: a,b}, b is a key without a value
+		what += " " + key.Value
 	}
-	return fmt.Errorf("line %d: unknown setting %s; the settings are %s; write TLS as tls: true, a database after each node, "+
-		"as in host:6379/2, and other flags on the command line (see redlock help config)",
-		key.Line, key.Value, strings.Join(settingNames, ", "))
+	return fmt.Errorf("line %d: %s; the settings are %s; write TLS as tls: true, a database after each node, as in host:6379/2, "+
+		"and all else as flags or variables (see redlock help config)", key.Line, what, strings.Join(settingNames, ", "))
 }
 
 func (p *configParser) set(name string, n *yaml.Node) error {

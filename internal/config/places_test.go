@@ -10,5 +10,5 @@ import (
 func TestMissingNodesAreReportedWithThePathsThatWereTried(t *testing.T) {
 	places := []string{filepath.Join("testdata", "user.yaml"), filepath.Join("testdata", "machine.yaml")}
 	_, err := Load(Sources{Places: places, Getenv: func(string) string { return "" }})
-	require.ErrorContains(t, err, "there is no "+places[0]+" or "+places[1])
+	require.ErrorContains(t, err, "into "+places[0]+" or "+places[1])
 }

@@ -139,19 +139,12 @@ func (from Sources) noNodes(file string, skipped []skippedFile) string {
 	for _, f := range skipped {
 		text += f.String() + "; "
 	}
-	switch {
-	case from.Getenv("REDLOCK_TOKEN") != "":
+	if from.Getenv("REDLOCK_TOKEN") != "" {
 		return text + "inside redlock run, repeat all its flags for the nodes, such as --nodes, --config and --cacert; " +
 			"--pass-nodes passes on only variables like REDLOCK_NODES"
-	case file != "":
-		return text + "add nodes: [host:port, host:port, host:port] to " + file + ", or set REDLOCK_NODES"
-	case len(skipped) > 0:
-		return text + "make it readable for this user, or set REDLOCK_NODES"
 	}
-	if len(from.Places) > 0 {
-		text += "there is no " + strings.Join(from.Places, " or ") + "; "
-	}
-	return text + "set REDLOCK_NODES=host:port,host:port,host:port, or see redlock help config"
+	return text + "set REDLOCK_NODES=host:port,host:port,host:port, or put nodes: [host:port, host:port, host:port] into " +
+		cmp.Or(file, strings.Join(from.Places, " or ")) + " (see redlock help config)"
 }
 
 // override replaces settings of the config file by flags.

@@ -12,12 +12,14 @@ import (
 )
 
 // form is the advice for any line that YAML does not read as a setting.
-const form = `write each setting as "name: value" at the start of a line, with ordinary spaces and without variables; ` +
-	"put a value with special characters in single quotes, and save the file as plain text in UTF-8"
+const form = `write each setting as "name: value" at the start of a line, without tabs, no-break spaces or variables; ` +
+	"put a value with special characters in single quotes (and double any within it), and save the file as plain text in UTF-8"
 
-// questionMark is a noncharacter that stands for ? while the file is parsed. The YAML reader refuses a question mark in
-// brackets, as in [redis://host?db=2], although YAML 1.2 allows it.
+// questionMark is a noncharacter that stands for ? within words while the file is parsed. The YAML reader refuses a question
+// mark in brackets, as in [redis://host?db=2], although YAML 1.2 allows it.
 const questionMark = "\uFDD0"
+
+var markInWord = regexp.MustCompile(`(\S)\?`)
 
 // documents returns the root of each YAML document that is not empty.
 func documents(text string) (roots []*yaml.Node, err error) {

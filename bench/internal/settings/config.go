@@ -1,9 +1,11 @@
 package settings
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/redlock-go/redlock/bench/internal/units"
 	"github.com/redlock-go/redlock/internal/config"
@@ -23,9 +25,11 @@ func (s *Settings) takeConfig(file string, list *string) (err error) {
 		if err != nil {
 			return fmt.Errorf("-nodes: %w", err)
 		}
-		if i := slices.IndexFunc(from.Flags.Nodes, config.HasPassword); i >= 0 {
-			from.Warn("every user of this machine can read the password on this command line; " +
-				"set " + config.PasswordVariable(from.Flags.Nodes[i]) + " instead")
+		if nodes := len(from.Flags.Nodes); nodes == 0 || nodes < config.UsualNodes && strings.HasSuffix(*list, ",") {
+			return errors.New("-nodes is empty, or " + config.CutList)
+		}
+		if slices.ContainsFunc(from.Flags.Nodes, config.HasPassword) {
+			from.Warn("every user of this machine can read the password on this command line; set " + config.PasswordVariables)
 		}
 	}
 	s.Config, err = config.Load(from)

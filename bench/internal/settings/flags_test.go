@@ -45,6 +45,8 @@ func TestWrongFlagIsNamedWithWhatIsAccepted(t *testing.T) {
 		"-d 25h":                      {"-d", "10ms to 24h"},
 		"-ttl 9ms":                    {"-ttl", "10ms to 24h"},
 		"-json=7":                     {"-json", "true or false"},
+		"-nodes redis://a,":           {"-nodes", "comma"},
+		"-nodes=":                     {"-nodes", "empty"},
 		"-nodes a:b":                  {"-nodes", "number 1", "host:port"},
 		"-embed -spawn 3":             {"-embed", "leave out", "-spawn"},
 		"-embed -nodes a:1":           {"-embed", "leave out", "-nodes"},

@@ -74,7 +74,7 @@ func (k kind) form() string {
 		shape = "redis+sentinel://[user:password@]host[:port][/database]?master_name=NAME[&addr=host2:port][&username=…&password=…], " +
 			"or rediss+sentinel:// for TLS, with the Sentinels' login first and the primary's last"
 	case cluster:
-		shape = "redis+cluster://[user:password@]host[:port][?addr=host2:port], or rediss+cluster:// for TLS, always in database 0"
+		shape = "redis+cluster://[user:password@]host[:port][?addr=host2:port], or rediss+cluster:// for TLS"
 	}
 	return fmt.Sprintf("%s (percent-encode special characters in a login, mark a distant node with ?%s, "+
 		"and give a key prefix with %v, and certificates with %v)", shape, Mark, phrase.KeyPrefix, phrase.Certificates)
@@ -96,11 +96,8 @@ func (k kind) checkAddressCount(parameters []parameter) error {
 	if k == server || addresses <= mostAddresses {
 		return nil
 	}
-	cure := "list only the Sentinels that watch this primary, usually 3 or 5"
-	if k == cluster {
-		cure = "list a few servers of the Cluster, which tell the others"
-	}
-	return fmt.Errorf("the URL has %d addresses, but the limit is %d; %s", addresses, mostAddresses, cure)
+	return fmt.Errorf("the URL has %d addresses, but the limit is %d; list only the Sentinels that watch this primary, "+
+		"or a few servers of the Cluster", addresses, mostAddresses)
 }
 
 // Valkey has several databases even in a Cluster, so other clients may hold their locks in one of those.

@@ -81,7 +81,7 @@ func TestTheRefusalOfAnotherLibrarysFormShowsHowToKeepItsMeaning(t *testing.T) {
 	for want, urls := range map[string]string{
 		"[/database]":        `redis://h?dbindex=2 a:1,defaultDatabase=2 redis+sentinel://h?master_name=m&password=hunter&database=2`,
 		"?db=":               `unix:///s?db_index=2`,
-		"database 0":         `redis+cluster://h?db=2 redis+cluster://h?database=2 redis+cluster://h/2`,
+		"clients of another": `redis+cluster://h?db=2 redis+cluster://h?database=2 redis+cluster://h/2`,
 		"WithKeyPrefix":      `redis://h?keyPrefix=a: a:1,prefix=a: redis+cluster://h?namespace=a`,
 		"rediss://":          `redis://h?ssl=true a:1,ssl=true,password=hunter password=hunter@hunter,a:1 rediss://:hunter@a/2,abortConnect=false`,
 		"rediss+cluster://":  `redis+cluster://h?ssl=true rediss://h?addr=i:1 rediss-cluster://h,i`,
@@ -95,7 +95,6 @@ func TestTheRefusalOfAnotherLibrarysFormShowsHowToKeepItsMeaning(t *testing.T) {
 			_, err := Parse([]string{raw}, time.Second)
 			require.ErrorContains(t, err, want, raw)
 			assert.NotContains(t, err.Error(), "hunter")
-			assert.NotContains(t, err.Error(), "remove it")
 		}
 	}
 	for _, raw := range []string{"redis://h?db=2", "unix://u:p@/s?db=2", "rediss+sentinel://h?master_name=m&db=2"} {

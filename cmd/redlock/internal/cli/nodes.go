@@ -44,7 +44,7 @@ func (l *nodeList) parse(keys []string) ([]string, error) {
 	}
 	if i := slices.IndexFunc(nodes, config.HasPassword); i >= 0 {
 		return nil, fmt.Errorf("number %d: every user of this machine can read a password on the command line; "+
-			"set %s, or use a config file", i+1, config.PasswordVariable(nodes[i]))
+			"set %s, or use a config file", i+1, config.PasswordVariables)
 	}
 	var next string // the key at the place where a shell may have cut the list
 	following := l.following(keys)
