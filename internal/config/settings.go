@@ -139,9 +139,12 @@ func (from Sources) noNodes(file string, skipped []skippedFile) string {
 	for _, f := range skipped {
 		text += f.String() + "; "
 	}
-	if from.Getenv("REDLOCK_TOKEN") != "" {
+	switch {
+	case from.Getenv("REDLOCK_TOKEN") != "":
 		return text + "inside redlock run, repeat all its flags for the nodes, such as --nodes, --config and --cacert; " +
 			"--pass-nodes passes on only variables like REDLOCK_NODES"
+	case file == "" && len(skipped) > 0: // another file would lack its prefix
+		return text + "make it readable for this user, or set REDLOCK_NODES"
 	}
 	return text + "set REDLOCK_NODES=host:port,host:port,host:port, or put nodes: [host:port, host:port, host:port] into " +
 		cmp.Or(file, strings.Join(from.Places, " or ")) + " (see redlock help config)"

@@ -74,10 +74,10 @@ func (k kind) form() string {
 		shape = "redis+sentinel://[user:password@]host[:port][/database]?master_name=NAME[&addr=host2:port][&username=…&password=…], " +
 			"or rediss+sentinel:// for TLS, with the Sentinels' login first and the primary's last"
 	case cluster:
-		shape = "redis+cluster://[user:password@]host[:port][?addr=host2:port], or rediss+cluster:// for TLS"
+		shape = "redis+cluster://[user:password@]host[:port][?addr=host2:port], or rediss+cluster:// for TLS; " + onlyDatabaseZero
 	}
-	return fmt.Sprintf("%s (percent-encode special characters in a login, mark a distant node with ?%s, "+
-		"and give a key prefix with %v, and certificates with %v)", shape, Mark, phrase.KeyPrefix, phrase.Certificates)
+	return fmt.Sprintf("%s; percent-encode special characters in a login, mark a distant node with ?%s, "+
+		"and give a key prefix with %v, and certificates with %v", shape, Mark, phrase.KeyPrefix, phrase.Certificates)
 }
 
 func (k kind) malformed() error { return errors.New("not of the form " + k.form()) }

@@ -190,10 +190,8 @@ func (k kind) unknownParameter(p parameter, number int, afterPassword bool) erro
 	if afterPassword || !nameAndValue.MatchString(p.text) {
 		what = fmt.Sprintf("number %d is unknown, and not shown because it may be a password", number)
 	}
-	if k == cluster {
-		what += " (" + onlyDatabaseZero + ")"
-	}
-	return fmt.Errorf("parameter %s; remove it, but keep any server, database, TLS, login or prefix, in the form %s", what, k.form())
+	return fmt.Errorf("parameter %s; leave it out unless it chooses the server, the database, TLS, the login or a prefix, "+
+		"which belong in the form %s", what, k.form())
 }
 
 // isHostAndPort reports whether raw is an address as go-redis takes it. A bare name is not, because it may be a part of
