@@ -26,6 +26,8 @@ const slewFactor = 0.09
 // Whatever converts between a TTL and a validity uses the margin. Everything else uses the allowance, which is 1 % and
 // 2 ms by default. With 9 %, the restart guard would pause for longer, restores would have less time, and fast clocks
 // would go unreported. The guard needs no more, because the margin has already shortened the locks that it waits for.
+//
+// On Windows, a node's clock may move in steps of 15.6 ms. Only a TTL of 200 ms or more has a margin that covers such a step.
 type drift struct {
 	factor   float64       // of the TTL, for the difference in rate
 	constant time.Duration // for the resolution of expiry on the nodes

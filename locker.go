@@ -98,7 +98,8 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 //
 // New fails if there are no clients or over 99, if an option is invalid, or if two clients are the same or
 // have the same address. A nil client is refused too. So are a MultiDBClient and a Ring of several servers,
-// which let another server grant a held key. New finds them in a type that embeds them, but not in a named field.
+// which let another server grant a held key. New finds them in a type that embeds them, but not in a named field,
+// and it misses a Ring that gains servers later.
 // Close the Locker before the clients.
 //
 // [rename keys]: https://github.com/redlock-go/redlock/blob/main/docs/sentinel-cluster.md#hooks-of-a-clusterclient

@@ -16,8 +16,10 @@ import (
 )
 
 // documentedRules returns the rules of ACL SETUSER for a user of docs/nodes.md.
-func documentedRules(t *testing.T, user string) string {
-	page, err := os.ReadFile("../../../docs/nodes.md")
+func documentedRules(t *testing.T, user string) string { return rulesIn(t, "nodes.md", user) }
+
+func rulesIn(t *testing.T, name, user string) string {
+	page, err := os.ReadFile("../../../docs/" + name)
 	require.NoError(t, err)
 	line := regexp.MustCompile(`(?m)^ACL SETUSER ` + user + ` (.*)$`).FindSubmatch(page)
 	require.NotNil(t, line)
@@ -95,6 +97,29 @@ func TestClusterWorksForTheDocumentedUser(t *testing.T) {
 			_, err := blind.TryAcquire(t.Context(), "key", ampleTTL)
 			require.ErrorContains(t, err, "add +cluster|slots")
 		})
+	}
+}
+
+func TestClusterGivesEveryKindOfLockToTheUserOfItsSection(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	cluster := redistest.ClusterForTest(t)
+	createUser(t, cluster.Servers(), "app", rulesIn(t, "sentinel-cluster.md", "app"))
+	for _, options := range [][]redlock.Option{nil, {redlock.WithFencing()}} {
+		l := openURLs(t, []string{withLogin(cluster.URL(), "app:secret")}, append(options, redlock.WithKeyPrefix("app:"))...)
+		for i := range 3 {
+			grantsEveryKind(t, l, tagOn(cluster, i))
+		}
+		givesEachPermitOnce(t, l, l, unused("untagged"))
+		sharesAmongReaders(t, l, l, unused("untagged"))
+		require.Empty(t, l.Stats().Nodes[0].Polling)
+	}
+	for _, s := range cluster.Servers() {
+		refusals, err := plainClient(t, s).ACLLog(t.Context(), 100).Result()
+		require.NoError(t, err)
+		for _, refusal := range refusals {
+			require.Equal(t, "config", strings.Split(refusal.Object, "|")[0], "only CONFIG is dispensable")
+		}
 	}
 }
 

@@ -15,6 +15,8 @@
 //  3. After ASK a call follows at once, and its slot loses its date. A server without slots gets no acquire.
 //
 // A primary that does not answer a discovery may have restarted unseen (docs/limits.md), but awaiting it would stop all other shards.
+// A Locker can also stray into another Cluster that has taken over a seed's address, once no other known server answers, or that
+// reuses a server after CLUSTER RESET SOFT. A password for each Cluster prevents that, and so do stable host names and hard resets.
 //
 // # Other promises
 //
