@@ -75,6 +75,17 @@ func TestTheExamplesTellTheirStories(t *testing.T) {
 			flags:   long.Size([]string{"-batch", "400ms"}, nil),
 			servers: redistest.FreshForTest,
 		},
+		{
+			name: "finish", events: "begins|deploy|records|skips",
+			story:   "begins deploy begins records skips",
+			flags:   []string{"-work", "100ms"},
+			servers: redistest.ForTest,
+		},
+		{
+			name: "partitions", events: "by instance",
+			story:   "by instance by instance by instance by instance", // each is printed only when the shares are even
+			servers: redistest.FreshForTest,
+		},
 	} {
 		t.Run(example.name, func(t *testing.T) {
 			t.Parallel()
@@ -95,6 +106,10 @@ func TestTheExamplesTellTheirStories(t *testing.T) {
 				t.Parallel()
 				goRun(t, "-h") // or new servers would grow old while it is built
 				check(t, "-nodes", strings.Join(redistest.URLs(example.servers(t, 3)), ","))
+			})
+			t.Run("on a Cluster", func(t *testing.T) {
+				t.Parallel()
+				check(t, "-nodes", redistest.ClusterForTest(t).URL())
 			})
 		})
 	}

@@ -3,6 +3,7 @@
 package demo
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -75,18 +76,31 @@ func (n *Nodes) Run(serve func(Instance) error) {
 	errs := make([]error, 3)
 	var instances sync.WaitGroup
 	for i := range errs {
-		locker, err := redlock.Open(n.urls, redlock.WithNodeTimeout(time.Second)) // all share one busy machine
-		if err != nil {
-			log.Fatal(err)
-		}
-		logger := log.New(os.Stdout, fmt.Sprintf("instance %d: ", i+1), log.Ltime|log.Lmsgprefix)
-		instances.Go(func() {
-			err := serve(Instance{Number: i + 1, Locker: locker, Log: logger})
-			errs[i] = errors.Join(err, locker.Close())
-		})
+		instances.Go(func() { errs[i] = n.RunOne(i+1, serve) })
 	}
 	instances.Wait()
 	if err := errors.Join(errs...); err != nil {
 		log.Fatal(err)
+	}
+}
+
+// RunOne runs the instance with this number, and closes its Locker when serve has returned.
+func (n *Nodes) RunOne(number int, serve func(Instance) error) error {
+	locker, err := redlock.Open(n.urls, redlock.WithNodeTimeout(time.Second)) // all share one busy machine
+	if err != nil {
+		log.Fatal(err)
+	}
+	logger := log.New(os.Stdout, fmt.Sprintf("instance %d: ", number), log.Ltime|log.Lmsgprefix)
+	err = serve(Instance{Number: number, Locker: locker, Log: logger})
+	return errors.Join(err, locker.Close())
+}
+
+// Sleep waits for d, or returns the error of ctx if that ends first.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
