@@ -29,17 +29,16 @@ import ("github.com/redis/go-redis/v9"; "github.com/redlock-go/redlock")
 var client *redis.Client
 var db *sql.DB
 var lock *redlock.Lock
-var id, key, token string
+var id, key, token, day string
 var urls, rows []string
-var save, charge func(context.Context, string) error
-var isPaid func(context.Context, string) (bool, error)
+var save, charge, billAndRecord func(context.Context, string) error
+var isPaid, isRecorded func(context.Context, string) (bool, error)
 var enqueue func(key, token string) error
 var settle func(balance int64) int64
-var transfer func(context.Context) error
 var roots *x509.CertPool
 var latestPassword func() string
 var latestCertificate func(*tls.CertificateRequestInfo) (*tls.Certificate, error)
-var job, migrate func(context.Context, *redlock.Lock) error
+var job, migrate, keepShare, consume func(context.Context, *redlock.Lock) error
 
 func step(context.Context) {}
 func alert(error)          {}
@@ -48,7 +47,7 @@ func alert(error)          {}
 var docsImports = map[string]string{
 	"context": "context", "errors": "errors", "fmt": "fmt", "log": "log", "time": "time", "url": "net/url", "tls": "crypto/tls",
 	"os": "os", "signal": "os/signal", "syscall": "syscall", "slog": "log/slog", "http": "net/http",
-	"testing": "testing", "synctest": "testing/synctest",
+	"rand": "math/rand/v2", "testing": "testing", "synctest": "testing/synctest",
 	"redis": "github.com/redis/go-redis/v9", "redlock": "github.com/redlock-go/redlock",
 	"redlocktest": "github.com/redlock-go/redlock/redlocktest",
 	"redlockprom": "github.com/redlock-go/redlock/contrib/redlockprom",
