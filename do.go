@@ -183,7 +183,7 @@ func (l *Locker) Lead(
 	if l.enter() { // so that Close waits for fn and the release
 		defer l.nodes.Leave()
 	}
-	opts = append([]AcquireOption{AutoRenew(), WaitForever()}, opts...)
+	opts = append([]AcquireOption{leading, AutoRenew(), WaitForever()}, opts...)
 	for {
 		lock, err := l.Acquire(endless{ctx}, key, ttl, opts...)
 		if err != nil {

@@ -90,7 +90,7 @@ func (q *request) checkTry() error {
 func (q *request) terms() lease.Terms {
 	return lease.Terms{
 		Keys: q.keys, Owner: q.owner, TTL: q.ttl, MinHold: q.restOfHold(), MaxHold: q.maxHold,
-		AutoRenew: q.autoRenew, Shared: q.shared, Repeats: q.value != nil,
+		AutoRenew: q.autoRenew, Shared: q.shared, Repeats: q.value != nil, Leads: q.leads,
 	}
 }
 
@@ -133,6 +133,7 @@ type acquireConfig struct {
 	minSet    bool
 	scheduled bool
 	resumes   bool // the call is Resume
+	leads     bool // the call is Lead
 	keepToken bool
 	permits   int
 	shared    bool
@@ -150,6 +151,7 @@ type acquireConfig struct {
 }
 
 func resuming(c *acquireConfig) { c.resumes = true }
+func leading(c *acquireConfig)  { c.leads = true }
 
 // KeepToken makes Resume return another handle for the same token and fence, instead of taking the
 // lock over. It is for one holder that acts through several processes in turn, like a script that

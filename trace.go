@@ -183,6 +183,10 @@ type Stats struct {
 	Nodes       []NodeStats   // in the order of the nodes
 
 	ReleaseFailed uint64 // releases that too few nodes confirmed; they get them later
+
+	// OldestHeld is the [HeldLock.Age] of the held lock that was granted first, and 0 if no lock is held. That lock may be a
+	// leader's; [Locker.HeldLocks] tells leaders from other holders.
+	OldestHeld time.Duration
 }
 
 // NodeStats is a snapshot of one node.
@@ -236,7 +240,7 @@ func textOf(err error) string {
 	return err.Error()
 }
 
-// Stats returns counters and the state of every node. It does no I/O.
+// Stats returns counters and the state of every node. It does no I/O, and does not go through the held locks.
 func (l *Locker) Stats() Stats {
 	if l.isZero() {
 		return Stats{}
@@ -247,6 +251,7 @@ func (l *Locker) Stats() Stats {
 		Acquired: o.acquired.Load(), Held: o.held.Load(), NoQuorum: o.noQuorum.Load(),
 		Renewed: o.renewed.Load(), RenewFailed: o.failed.Load(), Lost: o.lost.Load(), Released: o.released.Load(),
 		Waited: o.waited.Load(), WaitTime: time.Duration(o.waitTime.Load()), ReleaseFailed: o.unconfirmed.Load(),
+		OldestHeld: l.leases.OldestAge(),
 	}
 	s.Attempts = s.Acquired + s.Held + s.NoQuorum
 	for _, n := range l.nodes.All() {
@@ -255,17 +260,32 @@ func (l *Locker) Stats() Stats {
 	return s
 }
 
-// HeldKeys returns the Key of each lock that this Locker holds now, sorted. A key appears once for each
-// of its permits or readers. It does no I/O, but its time grows with the number of locks.
-func (l *Locker) HeldKeys() []string {
+// HeldLock is a snapshot of a lock that is held.
+type HeldLock struct {
+	Key    string        // as from Lock.Key
+	Age    time.Duration // since the start of the attempt that won it, or of Resume; renewals do not reset it
+	Leader bool          // Lead holds it, so it is meant to grow old
+}
+
+// HeldLocks returns the locks that this Locker holds now, in no particular order. Each permit and each reader is a lock,
+// but a Reentrant call under an outer lock is not. It does no I/O, but its time grows with the number of locks.
+func (l *Locker) HeldLocks() []HeldLock {
 	if l.isZero() {
 		return nil
 	}
+	leases, now := l.leases.Held(), l.nodes.Now()
+	locks := make([]HeldLock, len(leases))
+	for i, held := range leases {
+		locks[i] = HeldLock{Key: held.Key(), Age: now.Since(held.Start()), Leader: held.Leads()}
+	}
+	return locks
+}
+
+// HeldKeys returns the Key of each lock of [Locker.HeldLocks], sorted. A key appears once for each of its permits or readers.
+func (l *Locker) HeldKeys() []string {
 	var keys []string
-	for _, held := range l.leases.All() {
-		if held.Validity() > 0 {
-			keys = append(keys, held.Key())
-		}
+	for _, held := range l.HeldLocks() {
+		keys = append(keys, held.Key)
 	}
 	slices.Sort(keys)
 	return keys

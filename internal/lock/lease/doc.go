@@ -56,6 +56,6 @@
 // (command.go) and updates the state. begin.go makes a lease held, and end.go ends it.
 //
 // The rest can wait: restarts (restore.go, gap.go, backlog.go, heal.go, runcheck.go), flushes (flush.go), clocks
-// (losttime.go, verify.go), waiters (route.go, handover.go), and the options (timer.go, autorenew.go, fence.go,
-// minhold.go, resume.go, reader.go).
+// (losttime.go, verify.go), waiters (route.go, handover.go), ages (age.go), and the options
+// (timer.go, autorenew.go, fence.go, minhold.go, resume.go, reader.go).
 package lease

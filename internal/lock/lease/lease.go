@@ -23,6 +23,7 @@ type Terms struct {
 	AutoRenew bool
 	Shared    bool // the lease belongs to a reader
 	Repeats   bool // the caller has chosen the token, so a later lease may have the same token
+	Leads     bool // the call is Lead
 }
 
 // Lease is one token for some keys, and what is known about that token on the nodes. A Lease must not be copied after
@@ -33,7 +34,9 @@ type Lease struct {
 	table *Table
 	nodes *nodeset.Set
 
-	// The fields from here to fenced do not change once the lease has begun.
+	older, newer *Lease // the neighbours in Table.granted; guarded by Table.mu
+
+	// The fields from here to leads do not change once the lease has begun.
 
 	// keys holds the keys as the nodes store them, sorted. The keys and the token are strings, kept as type any so that
 	// they are not converted again for each command.
@@ -53,6 +56,7 @@ type Lease struct {
 	adopted    bool  // no node has confirmed the token, so it may have expired long ago (value.go)
 	reader     bool  // the lease shares its key with other readers (reader.go)
 	fenced     bool  // fencing is enabled, and the lease does not belong to a reader
+	leads      bool  // the lease belongs to a call of Lead
 
 	stage   stage // guarded by mu, like all fields below
 	defers  bool  // the lease is adopted, and its release may still be repeated; see oweDeferred
@@ -119,6 +123,7 @@ func (l *Lease) Init(ctx context.Context, t *Table, terms Terms, permits []int, 
 	l.minHold, l.maxHold = terms.MinHold, terms.MaxHold
 	l.renewal.auto = terms.AutoRenew
 	l.repeats = terms.Repeats
+	l.leads = terms.Leads
 	l.holder.values = t.cfg.Observer.ValuesOf(ctx)
 	l.on = make([]presence, t.nodes.Len())
 
@@ -180,6 +185,9 @@ func (l *Lease) Fence() int64 { return l.fence }
 
 // Start returns the instant that was given to Init.
 func (l *Lease) Start() clock.Instant { return l.start }
+
+// Leads reports whether the lease belongs to a call of Lead.
+func (l *Lease) Leads() bool { return l.leads }
 
 // MinHold returns how long after its start the lease keeps its keys even if it is released.
 func (l *Lease) MinHold() time.Duration { return l.minHold }

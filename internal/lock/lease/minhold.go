@@ -34,7 +34,7 @@ func (l *Lease) holdMayBeOver(now clock.Instant) bool {
 // the token or have restarted, so beginHold records the hold as a debt for each other node. The caller holds l.mu.
 func (l *Lease) beginHold() {
 	l.stage = kept
-	l.table.kept.Add(1)
+	l.table.keep(l)
 	for i, p := range l.on {
 		if !p.mayHold() && !l.forgot(i) {
 			l.oweHold(i, holdNow)

@@ -81,6 +81,7 @@ type Table struct {
 	mu      sync.Mutex
 	leases  map[string]*Lease  // the leases whose token no other handle has, by token
 	copies  map[entry][]*Lease // the leases whose token other handles may have too, by first key and token
+	granted grantOrder         // the same leases, except those that are released
 	watcher *time.Timer        // the latest timer of [Table.watchClock], which looks for pauses of this machine, or nil
 	doubted clockDoubt         // when our clock was last suspected of a pause, so that one pause is not handled twice
 
@@ -189,6 +190,7 @@ func (t *Table) add(l *Lease) bool {
 	} else {
 		t.leases[l.Token()] = l
 	}
+	t.granted.add(l)
 	if !t.watchesClock {
 		t.watchClock(t.nodes.Now(), t.cfg.WallClock())
 	}
@@ -198,6 +200,7 @@ func (t *Table) add(l *Lease) bool {
 func (t *Table) remove(l *Lease) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.granted.remove(l)
 	if !l.keepsToken {
 		delete(t.leases, l.Token())
 	} else {
@@ -210,6 +213,14 @@ func (t *Table) remove(l *Lease) {
 	if t.isEmpty() {
 		t.watchNodes(false)
 	}
+}
+
+// keep notes that l is released, but stays in the table for the rest of its MinHold.
+func (t *Table) keep(l *Lease) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.granted.remove(l)
+	t.kept.Add(1)
 }
 
 // isEmpty reports whether the table has no lease. The caller holds t.mu.
