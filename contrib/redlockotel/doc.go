@@ -31,6 +31,10 @@
 // and the dashboard of that package work here too. OpenTelemetry has no empty histograms, so their
 // series begin with the first measurement instead of 0, which the alerts allow for.
 //
+// redlock.oldest_held is the age of the oldest held lock. Its attribute leader is true for the locks of
+// [redlock.Locker.Lead]. The alert RedlockHeldTooLong warns if any other lock is older than five minutes. To change that
+// threshold, replace the 300 seconds in its rule in alerts.yaml.
+//
 // # Cost
 //
 // Most of the cost of a span is in the OpenTelemetry SDK. Calls that are not sampled make no spans, so

@@ -115,9 +115,15 @@ func (m *metrics) watch(meter metric.Meter, l *redlock.Locker) (metric.Registrat
 		errs = append(errs, err)
 		return g
 	}
+	seconds := func(name, what string) metric.Float64ObservableGauge {
+		g, err := meter.Float64ObservableGauge(name, metric.WithDescription(what), metric.WithUnit("s"))
+		errs = append(errs, err)
+		return g
+	}
 	held := gauge("redlock.held", "Locks held now.")
 	waiting := gauge("redlock.waiting", "Callers waiting now.")
 	keyHeld := gauge("redlock.key.held", "Locks held now, by key.")
+	oldest := seconds("redlock.oldest_held", "Age of the oldest lock held now.")
 	failing := gauge("redlock.node.error", "1 while the node cannot be used, with the cause.")
 	up := gauge("redlock.node.up", "1 if the node can be used now.")
 	queued := gauge("redlock.node.queued", "Calls waiting for the node.")
@@ -128,10 +134,9 @@ func (m *metrics) watch(meter metric.Meter, l *redlock.Locker) (metric.Registrat
 	primariesDown := gauge("redlock.node.primaries_down", "Primaries of a Cluster that cannot be used now.")
 	restarts, err := meter.Int64ObservableCounter("redlock.node.restarts", metric.WithDescription("Restarts noticed."))
 	errs = append(errs, err)
-	trip, err := meter.Float64ObservableGauge("redlock.node.round_trip",
-		metric.WithDescription("Smoothed round trip."), metric.WithUnit("s"))
-	if errs = append(errs, err); errors.Join(errs...) != nil {
-		return nil, errors.Join(errs...)
+	trip := seconds("redlock.node.round_trip", "Smoothed round trip.")
+	if err := errors.Join(errs...); err != nil {
+		return nil, err
 	}
 	for _, n := range l.Stats().Nodes {
 		at := m.with(attribute.String("node", n.Node))
@@ -143,9 +148,7 @@ func (m *metrics) watch(meter metric.Meter, l *redlock.Locker) (metric.Registrat
 		stats := l.Stats()
 		o.ObserveInt64(held, int64(stats.Holding), all)
 		o.ObserveInt64(waiting, int64(stats.Waiting), all)
-		for label, count := range m.heldByLabel(l) {
-			o.ObserveInt64(keyHeld, int64(count), m.with(keyed(label)))
-		}
+		m.observeHeld(o, l, keyHeld, oldest)
 		for _, n := range stats.Nodes {
 			if !n.Up {
 				o.ObserveInt64(failing, 1, m.with(attribute.String("node", n.Node), attribute.String("cause", n.Cause())))
@@ -162,7 +165,7 @@ func (m *metrics) watch(meter metric.Meter, l *redlock.Locker) (metric.Registrat
 			o.ObserveFloat64(trip, n.RoundTrip.Seconds(), at)
 		}
 		return nil
-	}, held, waiting, keyHeld, failing, up, polling, unguarded, noSentinel, primariesDown, queued, debts, restarts, trip)
+	}, held, waiting, keyHeld, oldest, failing, up, polling, unguarded, noSentinel, primariesDown, queued, debts, restarts, trip)
 }
 
 func oneIf(condition bool) int64 {
@@ -172,17 +175,41 @@ func oneIf(condition bool) int64 {
 	return 0
 }
 
-// heldByLabel counts the held locks for each label so far, so that a standby reports 0.
-func (m *metrics) heldByLabel(l *redlock.Locker) map[string]int {
+func (m *metrics) observeHeld(o metric.Observer, l *redlock.Locker, count metric.Int64Observable, age metric.Float64Observable) {
+	for label, held := range m.heldByLabel(l) {
+		if m.label != nil {
+			o.ObserveInt64(count, int64(held.count), m.with(keyed(label)))
+		}
+		o.ObserveFloat64(age, held.oldestLeader.Seconds(), m.with(keyed(label), attribute.Bool("leader", true)))
+		o.ObserveFloat64(age, held.oldestOther.Seconds(), m.with(keyed(label), attribute.Bool("leader", false)))
+	}
+}
+
+// heldLocks sums up the held locks that have one label. An age is 0 if there is no such lock.
+type heldLocks struct {
+	count                     int
+	oldestLeader, oldestOther time.Duration
+}
+
+// heldByLabel has an entry for each label so far, so that a standby reports 0. Without KeyLabel, the only label is "".
+func (m *metrics) heldByLabel(l *redlock.Locker) map[string]heldLocks {
+	held := make(map[string]heldLocks)
 	if m.label == nil {
-		return nil
+		held[""] = heldLocks{}
 	}
-	held := make(map[string]int)
 	for label := range m.labels.known.Range {
-		held[label.(string)] = 0
+		held[label.(string)] = heldLocks{}
 	}
-	for _, key := range l.HeldKeys() {
-		held[m.keyOf(key)]++
+	for _, lock := range l.HeldLocks() {
+		label := m.keyOf(lock.Key)
+		sum := held[label]
+		sum.count++
+		if lock.Leader {
+			sum.oldestLeader = max(sum.oldestLeader, lock.Age)
+		} else {
+			sum.oldestOther = max(sum.oldestOther, lock.Age)
+		}
+		held[label] = sum
 	}
 	return held
 }

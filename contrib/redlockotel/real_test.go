@@ -48,11 +48,11 @@ func TestNamesAreThoseOfPrometheus(t *testing.T) {
 	source, err := os.ReadFile("metrics.go")
 	require.NoError(t, err)
 	var ours []string
-	instrument := regexp.MustCompile(`(durations|count|gauge|Counter|Gauge)\("(redlock[a-z._]+)"`)
+	instrument := regexp.MustCompile(`(durations|seconds|count|gauge|Counter)\("(redlock[a-z._]+)"`)
 	for _, m := range instrument.FindAllStringSubmatch(string(source), -1) {
 		name := strings.ReplaceAll(m[2], ".", "_")
 		switch {
-		case m[1] == "durations" || strings.HasSuffix(name, "round_trip"):
+		case m[1] == "durations" || m[1] == "seconds":
 			name += "_seconds" // their unit
 		case m[1] == "count" || m[1] == "Counter":
 			name += "_total"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -71,7 +72,7 @@ func (b *lab) sum(t *testing.T, name string) (total int64) {
 	return total
 }
 
-// values returns the series of a metric of whole numbers, by their attributes.
+// values returns the series of a gauge or a counter by their attributes, rounded to whole numbers.
 func (b *lab) values(t *testing.T, name string) map[string]int64 {
 	t.Helper()
 	values := make(map[string]int64)
@@ -88,6 +89,10 @@ func (b *lab) values(t *testing.T, name string) map[string]int64 {
 				points = d.DataPoints
 			case metricdata.Sum[int64]:
 				points = d.DataPoints
+			case metricdata.Gauge[float64]:
+				for _, p := range d.DataPoints {
+					points = append(points, metricdata.DataPoint[int64]{Attributes: p.Attributes, Value: int64(math.Round(p.Value))})
+				}
 			}
 			for _, p := range points {
 				values[p.Attributes.Encoded(attribute.DefaultEncoder())] = p.Value
@@ -290,6 +295,30 @@ func TestGaugesShowHoldersAndTheCauseOfAnOutage(t *testing.T) {
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
 		require.Equal(t, map[string]int64{"key=leader": 1, "key=pool": 2, "key=standby": 0}, b.values(t, "redlock.key.held"))
 		require.Equal(t, map[string]int64{"cause=auth,node=10.0.0.1:6379": 1}, b.values(t, "redlock.node.error"))
+	})
+}
+
+func TestAgesTellLeadersFromOtherHolders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		plain, labelled := newLab(t), newLab(t, KeyLabel(func(key string) string { return strings.TrimRight(key, "12") }))
+		l := redlocktest.Nodes(t, 1).Locker(redlock.WithTrace(redlock.JoinTraces(plain.Trace(), labelled.Trace())))
+		require.NoError(t, plain.Watch(l))
+		require.NoError(t, labelled.Watch(l))
+		require.Equal(t, map[string]int64{"leader=true": 0, "leader=false": 0}, plain.values(t, "redlock.oldest_held"))
+
+		hang := func(ctx context.Context, _ *redlock.Lock) error { <-ctx.Done(); return nil }
+		go func() { _ = l.Lead(t.Context(), "dispatcher", ttl, hang) }()
+		for _, key := range []string{"import1", "import2"} {
+			time.Sleep(time.Minute)
+			go func() { _ = l.Do(t.Context(), key, ttl, hang) }()
+		}
+		time.Sleep(time.Minute)
+		require.Equal(t, map[string]int64{"leader=true": 180, "leader=false": 120}, plain.values(t, "redlock.oldest_held"))
+		require.Empty(t, plain.values(t, "redlock.key.held"), "it needs KeyLabel")
+		require.Equal(t, map[string]int64{
+			"key=dispatcher,leader=true": 180, "key=dispatcher,leader=false": 0,
+			"key=import,leader=true": 0, "key=import,leader=false": 120,
+		}, labelled.values(t, "redlock.oldest_held"))
 	})
 }
 

@@ -1,4 +1,5 @@
 # Alert rules for the metrics of redlockprom. alerts_test.go and alerts_test.yaml test them.
+# They need Prometheus 2.40 or later, because earlier versions lack histogram_count.
 # A `for` is longer than the range in its expression, unless a single event should raise the alert.
 # If the scraper adds a label node of its own, Prometheus renames ours to exported_node.
 groups:
@@ -67,6 +68,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} lost locks while it worked. Its work may overlap with that of others."
+      # A holder that hangs keeps its lock, because the renewals go on. Locks of Lead have leader="true", and are left out.
+      # To change the threshold, replace 300 with more seconds than your longest work takes. With a KeyLabel, a key
+      # can have a threshold of its own:
+      #   redlock_oldest_held_seconds{leader="false",key!="backup"} > 300 or redlock_oldest_held_seconds{key="backup"} > 7200
+      # If you keep other locks for good, hold them with Lead, or leave out their key labels in the same way.
+      - alert: RedlockHeldTooLong
+        expr: redlock_oldest_held_seconds{leader="false"} > 300
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has held {{ or $labels.key `a lock` }} for {{ humanizeDuration $value }}. If its work hangs, restart it, and limit the work with MaxHold."
       - alert: RedlockBareQuorum
         expr: >-
           sum without (node, exported_node) (redlock_node_up) == floor(count without (node, exported_node) (redlock_node_up) / 2) + 1

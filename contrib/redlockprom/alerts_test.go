@@ -51,6 +51,8 @@ func taking(d time.Duration) func(context.Context, *redlock.Lock) error {
 	return func(context.Context, *redlock.Lock) error { time.Sleep(d); return nil }
 }
 
+func hanging(ctx context.Context, _ *redlock.Lock) error { <-ctx.Done(); return nil }
+
 // orders lock a key that nobody else wants, and may take that long for it.
 func orders(period, deadline time.Duration) workload {
 	return workload{period, func(ctx context.Context, l *redlock.Locker, _ *redlocktest.Node) error {
@@ -82,6 +84,16 @@ func rivals(wait bool) workload {
 var imports = workload{time.Minute, func(ctx context.Context, l *redlock.Locker, _ *redlocktest.Node) error {
 	return l.TryDo(ctx, "import", ttl, taking(50*time.Second))
 }}
+
+// Both workloads make one call, which keeps its lock to the end.
+var (
+	hungImport = workload{playTime, func(ctx context.Context, l *redlock.Locker, _ *redlocktest.Node) error {
+		return l.TryDo(ctx, "import", ttl, hanging)
+	}}
+	leaders = workload{playTime, func(ctx context.Context, l *redlock.Locker, _ *redlocktest.Node) error {
+		return l.Lead(ctx, "dispatcher", ttl, hanging)
+	}}
+)
 
 // start adds an instance. A call that it cancels at its shutdown has not failed.
 func (s *service) start(ctx context.Context) {
@@ -195,6 +207,8 @@ func TestAlertsPageOnlyIfCallsFailForMinutes(t *testing.T) {
 		fails, alerts string
 	}{
 		{"rivals", 3, rivals(false), delay(3, 0), "never", ""},
+		{"a hung holder", 3, hungImport, delay(3, 0), "never", "warning:HeldTooLong"},
+		{"a leader", 3, leaders, delay(3, 0), "never", ""},
 		{"rivals beside a node that is down", 3, rivals(false), stopOne, "never", oneDown},
 		{"rivals that wait beside a node that is down", 3, rivals(true), stopOne, "never", oneDown},
 		{"a split that lasts", 3, rivals(false), func(ctx context.Context, s *service) {

@@ -204,3 +204,27 @@ tests:
       - eval_time: 20m
         expr: group by (alertname, instance) (count_over_time(ALERTS{alertstate="firing",alertname=~".*AcquiresFail"}[20m]))
         exp_samples: [{labels: '{alertname="RedlockSomeAcquiresFail",instance="a"}', value: 1}]
+
+  - name: a hung holder is a warning and a leader is not, without KeyLabel (a, b) and with it (c)
+    interval: 30s
+    input_series:
+      # Instance a leads, and its import hangs from minute 10 until a restart in minute 20.
+      - {series: 'redlock_oldest_held_seconds{instance="a",leader="true"}', values: "0+30x40 0x20"}
+      - {series: 'redlock_oldest_held_seconds{instance="a",leader="false"}', values: "0x19 0+30x20 0x20"}
+      # Instance b leads, and its imports take five minutes each.
+      - {series: 'redlock_oldest_held_seconds{instance="b",leader="true"}', values: "86400+30x60"}
+      - {series: 'redlock_oldest_held_seconds{instance="b",leader="false"}', values: "0+30x10 0+30x10 0+30x10 0x30"}
+      - {series: 'redlock_oldest_held_seconds{instance="c",key="dispatcher",leader="true"}', values: "0+30x60"}
+      - {series: 'redlock_oldest_held_seconds{instance="c",key="import",leader="false"}', values: "0x19 0+30x20 0x20"}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: RedlockHeldTooLong}
+      - eval_time: 16m
+        alertname: RedlockHeldTooLong
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, leader: "false"}
+            exp_annotations: {summary: "a has held a lock for 6m 0s. If its work hangs, restart it, and limit the work with MaxHold."}
+          - exp_labels: {severity: warning, instance: c, key: import, leader: "false"}
+            exp_annotations: {summary: "c has held import for 6m 0s. If its work hangs, restart it, and limit the work with MaxHold."}
+      - {eval_time: 21m, alertname: RedlockHeldTooLong}
+    promql_expr_test:
+      - {eval_time: 30m, expr: 'count_over_time(ALERTS{instance="b"}[30m])', exp_samples: []}

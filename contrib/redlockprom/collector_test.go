@@ -3,6 +3,7 @@ package redlockprom
 import (
 	"context"
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -254,6 +255,45 @@ func TestGaugesShowWhoLeadsAndWhyNoProcessDoes(t *testing.T) {
 		time.Sleep(ttl)
 		require.NotContains(t, sums(t, second), "node_error auth 10.0.0.1:6379")
 	})
+}
+
+func TestAgesTellLeadersFromOtherHolders(t *testing.T) {
+	kind := func(key string) string { kind, _, _ := strings.Cut(key, ":"); return kind }
+	for name, row := range map[string]struct {
+		label        func(string) string
+		before, want map[string]float64
+	}{
+		"without KeyLabel": {nil, map[string]float64{"true": 0, "false": 0}, map[string]float64{"true": 180, "false": 120}},
+		"with KeyLabel": {kind, map[string]float64{}, map[string]float64{
+			"dispatcher true": 180, "dispatcher false": 0, "import true": 0, "import false": 120, "mail true": 0, "mail false": 0,
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := New(KeyLabel(row.label))
+				l := redlocktest.Nodes(t, 1).Locker(redlock.WithTrace(c.Trace()))
+				c.Watch(l)
+				ages := func() map[string]float64 {
+					ages := make(map[string]float64)
+					for series, age := range sums(t, c) {
+						if labels, ok := strings.CutPrefix(series, "oldest_held_seconds "); ok {
+							ages[labels] = math.Round(age)
+						}
+					}
+					return ages
+				}
+				require.Equal(t, row.before, ages())
+				go func() { _ = l.Lead(t.Context(), "dispatcher", ttl, hanging) }()
+				require.NoError(t, l.Do(t.Context(), "mail", ttl, taking(time.Minute)))
+				for _, key := range []string{"import:1", "import:2"} {
+					go func() { _ = l.Do(t.Context(), key, ttl, hanging) }()
+					time.Sleep(time.Minute)
+				}
+				require.Equal(t, row.want, ages())
+				require.NotContains(t, sums(t, c), "key_held", "it needs KeyLabel")
+			})
+		})
+	}
 }
 
 func TestGaugesShowWhatWouldGoUnnoticed(t *testing.T) {

@@ -25,6 +25,7 @@
 //
 //	redlock_held, redlock_waiting                  locks held, callers waiting
 //	redlock_key_held{key}                          locks held: 1 on a leader, 0 on its standbys; needs KeyLabel
+//	redlock_oldest_held_seconds{key,leader}        age of the oldest held lock, or 0; leader is true for those of Lead
 //	redlock_node_up{node}                          1 or 0
 //	redlock_node_error{node,cause}                 1, only while the node is not up
 //	redlock_node_polling{node}                     1 if the node cannot wake waiters, so they poll
@@ -41,8 +42,8 @@
 // # Alerts and dashboard
 //
 // The files alerts.yaml and dashboard.json beside this one are ready to use: the first as a
-// rule_file of Prometheus, the second as an import in Grafana. The rules need a scrape and an
-// evaluation at least once a minute.
+// rule_file of Prometheus, the second as an import in Grafana. The rules need Prometheus 2.40 or
+// later, and a scrape and an evaluation at least once a minute.
 //
 // Critical alerts mean that too few nodes have been up for a minute, or that attempts have kept failing for
 // about five. The comments in alerts.yaml say where a rule needs your help. RedlockSomeAcquiresFail warns if over
@@ -53,6 +54,10 @@
 // always have a leader, add a rule like this:
 //
 //	{alert: NoDispatcher, for: 2m, expr: 'absent(redlock_key_held{key="dispatcher"} > 0)'}
+//
+// RedlockHeldTooLong warns if a lock has been held for more than five minutes, because its holder may hang while the
+// renewals go on. It leaves out the locks of [redlock.Locker.Lead]. To change the threshold, replace the 300 seconds in
+// its rule. The comment above the rule shows how to give one key a threshold of its own.
 //
 // After a lone server or a majority has restarted or failed over, the nodes are up but do not vote for one TTL.
 // Attempts then count as no_quorum, and redlock_votes_withheld_total rises. With a TTL of up to a minute, that raises

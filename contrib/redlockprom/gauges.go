@@ -1,6 +1,8 @@
 package redlockprom
 
 import (
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/redlock-go/redlock"
@@ -23,6 +25,8 @@ var (
 	keyHeldDesc = prometheus.NewDesc("redlock_key_held", "Locks held now, by key.", []string{"key"}, nil)
 	errorDesc   = prometheus.NewDesc("redlock_node_error", "1 while the node cannot be used, with the cause.",
 		[]string{"node", "cause"}, nil)
+	oldestDesc = prometheus.NewDesc("redlock_oldest_held_seconds", "Age of the oldest lock held now.",
+		[]string{"key", "leader"}, nil)
 
 	gauge, total = prometheus.GaugeValue, prometheus.CounterValue
 	nodeMetrics  = []nodeMetric{
@@ -69,6 +73,7 @@ func (c *Collector) Describe(descs chan<- *prometheus.Desc) {
 	descs <- heldDesc
 	descs <- waitingDesc
 	descs <- keyHeldDesc
+	descs <- oldestDesc
 	descs <- errorDesc
 	for _, m := range nodeMetrics {
 		descs <- m.desc
@@ -88,7 +93,11 @@ func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
 	metrics <- prometheus.MustNewConstMetric(heldDesc, prometheus.GaugeValue, float64(stats.Holding))
 	metrics <- prometheus.MustNewConstMetric(waitingDesc, prometheus.GaugeValue, float64(stats.Waiting))
 	for label, held := range c.heldByLabel(l) {
-		metrics <- prometheus.MustNewConstMetric(keyHeldDesc, gauge, float64(held), label)
+		if c.label != nil {
+			metrics <- prometheus.MustNewConstMetric(keyHeldDesc, gauge, float64(held.count), label)
+		}
+		metrics <- prometheus.MustNewConstMetric(oldestDesc, gauge, held.oldestLeader.Seconds(), label, "true")
+		metrics <- prometheus.MustNewConstMetric(oldestDesc, gauge, held.oldestOther.Seconds(), label, "false")
 	}
 	for _, s := range stats.Nodes {
 		if !s.Up {
@@ -100,17 +109,31 @@ func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
 	}
 }
 
-// heldByLabel counts the held locks for each label so far, so that a standby reports 0.
-func (c *Collector) heldByLabel(l *redlock.Locker) map[string]int {
+// heldLocks sums up the held locks that have one label. An age is 0 if there is no such lock.
+type heldLocks struct {
+	count                     int
+	oldestLeader, oldestOther time.Duration
+}
+
+// heldByLabel has an entry for each label so far, so that a standby reports 0. Without KeyLabel, the only label is "".
+func (c *Collector) heldByLabel(l *redlock.Locker) map[string]heldLocks {
+	held := make(map[string]heldLocks)
 	if c.label == nil {
-		return nil
+		held[""] = heldLocks{}
 	}
-	held := make(map[string]int)
 	for label := range c.labels.known.Range {
-		held[label.(string)] = 0
+		held[label.(string)] = heldLocks{}
 	}
-	for _, key := range l.HeldKeys() {
-		held[c.keyOf(key)]++
+	for _, lock := range l.HeldLocks() {
+		label := c.keyOf(lock.Key)
+		sum := held[label]
+		sum.count++
+		if lock.Leader {
+			sum.oldestLeader = max(sum.oldestLeader, lock.Age)
+		} else {
+			sum.oldestOther = max(sum.oldestOther, lock.Age)
+		}
+		held[label] = sum
 	}
 	return held
 }

@@ -1,6 +1,7 @@
 package redlockprom
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -58,6 +59,7 @@ func startPrometheus(t *testing.T, target string, flags ...string) server {
 	}
 	rules, err := os.ReadFile("alerts.yaml")
 	require.NoError(t, err)
+	rules = bytes.Replace(rules, []byte(`{leader="false"} > 300`), []byte(`{leader="false",key="hung"} > 0`), 1)
 	write("alerts.yaml", regexp.MustCompile(`for: \w+`).ReplaceAllString(string(rules), "for: 0s"))
 	write("prometheus.yml", `
 global: {scrape_interval: 100ms, scrape_timeout: 100ms, evaluation_interval: 100ms}
@@ -152,6 +154,8 @@ func TestEveryAlertFiresOnRealServersAndTheDashboardHasData(t *testing.T) {
 		p.eventually(alert, func(string) bool { return seen.explain(alert, locker.Stats()) })
 	}
 
+	go func() { _ = locker.Do(t.Context(), "hung", 2*time.Second, hanging, redlock.WaitForever()) }()
+	p.eventually("RedlockHeldTooLong", p.fires)
 	slow.Delay(25*time.Millisecond, 25*time.Millisecond)
 	p.eventually("RedlockNodeSlow", p.fires)
 	slow.Delay(0, 0)
