@@ -36,6 +36,7 @@ var isPaid, isRecorded func(context.Context, string) (bool, error)
 var enqueue func(key, token string) error
 var settle func(balance int64) int64
 var roots *x509.CertPool
+var clientCertificates []tls.Certificate
 var latestPassword func() string
 var latestCertificate func(*tls.CertificateRequestInfo) (*tls.Certificate, error)
 var job, migrate, keepShare, consume func(context.Context, *redlock.Lock) error
