@@ -57,7 +57,7 @@ func (c *Cluster) promotionID(p *primary) string {
 
 func (c *Cluster) datePromotion(p *primary, id string) {
 	server := handshake.Promoted{Identity: p.report.id, Heard: p.report.heard, Key: keyIn(p.slots, c.Prefix+wire.FailoverKey), Pulse: c.Pulse}
-	date, err := server.Date(func(commands ...[]any) ([]wire.Value, error) { return p.member.ask(c.life, commands...) }, true)
+	date, err := server.Date(func(commands ...[]any) ([]wire.Value, error) { return p.member.ask(c.life, commands...) })
 	all := &c.promotions
 	all.mu.Lock()
 	defer all.mu.Unlock()

@@ -83,7 +83,7 @@ func (p *Promotions) CatchUp(met Promotion, send SendFunc, group *sync.WaitGroup
 	}
 	if latest.Unrecorded != nil && p.IsDue.Swap(false) {
 		group.Go(func() {
-			date, err := latest.server.Date(send, true)
+			date, err := latest.server.Date(send)
 			if err == nil && p.latest.CompareAndSwap(latest, &datedServer{date, latest.server}) && date.Unrecorded == nil {
 				p.Hurry()
 			}
@@ -114,7 +114,7 @@ func (g *Greeter) datePromotion(send SendFunc, result *Greeting, heard clock.Ins
 		return nil
 	}
 	known.TakesLonger.Store(true)
-	if result.Promotion, err = server.Date(send, true); err == nil {
+	if result.Promotion, err = server.Date(send); err == nil {
 		known.latest.Store(&datedServer{result.Promotion, server})
 	}
 	return err

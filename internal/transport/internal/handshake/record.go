@@ -28,8 +28,8 @@ type Promoted struct {
 }
 
 // Date reads the server's record, or else stores one. It takes up to three round trips, and fails only if the server does not
-// answer. mayList says that all commands of a pipeline reach the same server.
-func (s Promoted) Date(send SendFunc, mayList bool) (Promotion, error) {
+// answer. All commands of a pipeline must reach the same server.
+func (s Promoted) Date(send SendFunc) (Promotion, error) {
 	replies, err := orRefusal(send([]any{"get", s.Key}))
 	if err != nil {
 		return Promotion{}, err
@@ -37,11 +37,9 @@ func (s Promoted) Date(send SendFunc, mayList bool) (Promotion, error) {
 	if recorded, ok := s.readRecord(replies[0]); ok {
 		return recorded, nil
 	}
-	over := s.knownOver()
-	if mayList {
-		if over, err = s.dateByReplicas(send, over); err != nil {
-			return Promotion{}, err
-		}
+	over, err := s.dateByReplicas(send, s.knownOver())
+	if err != nil {
+		return Promotion{}, err
 	}
 	if replies[0].Err() == nil {
 		if replies, err = orRefusal(send(s.record(over))); err != nil {
