@@ -178,7 +178,9 @@ func (c *Cluster) send(ctx context.Context, inquiries ...*inquiry) {
 		commands = append(commands, namesScript.OnKeys(last.keys[:1]), []any{"set", last.keys[0], "", "nx", "pxat", 1})
 	}
 	sender := pipeline.Sender{Client: c.Client.outer, Timeout: c.Timeout, Pulse: c.Pulse, Returned: func(int) {}}
-	replies, sent, err := sender.SendAndShow(ctx, commands)
+	var sent []pipeline.Command // must not be read after an error, because a hook may still be using them
+	sender.Observe = func(_ context.Context, _ [][]any, hooked []pipeline.Command) { sent = hooked }
+	replies, err := sender.Send(ctx, commands...)
 	switch {
 	case pipeline.WasClosed(err): // an idle connection of the client has died
 		failAll(inquiries, node.Broken(err))

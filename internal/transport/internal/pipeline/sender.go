@@ -39,26 +39,10 @@ type Sender struct {
 // Send sends the commands as one pipeline. If a reply is missing, it returns the earlier replies and the reason.
 // The error is redacted, and may be a [HookError].
 func (s *Sender) Send(ctx context.Context, commands ...[]any) ([]wire.Value, error) {
-	return s.send(ctx, commands, s.Observe)
-}
-
-// SendAndShow is like [Sender.Send], but also returns the commands with any changes by the client's hooks. The caller must not
-// read those commands after an error, because a hook may still be using them.
-func (s *Sender) SendAndShow(ctx context.Context, commands [][]any) (replies []wire.Value, sent []Command, err error) {
-	replies, err = s.send(ctx, commands, func(ctx context.Context, commands [][]any, hooked []Command) {
-		sent = hooked
-		if s.Observe != nil {
-			s.Observe(ctx, commands, hooked)
-		}
-	})
-	return replies, sent, err
-}
-
-func (s *Sender) send(ctx context.Context, commands [][]any, observe Observer) ([]wire.Value, error) {
 	ctx, cancel := context.WithTimeout(ctx, max(s.Timeout, TimeFor(len(commands)))+maxDelays*s.Pulse.Delay())
 	defer cancel()
 	s.busy.Add(1)
-	replies, unsent, err := Run(ctx, s.Client, commands, observe)
+	replies, unsent, err := Run(ctx, s.Client, commands, s.Observe)
 	s.Returned(int(s.busy.Add(-1)))
 	return replies, blameHook(wire.Redact(err), unsent)
 }
