@@ -3,7 +3,6 @@ package opaque
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -175,17 +174,4 @@ func (c *Client) spreadsKeys(ctx context.Context) (refuses bool) {
 		return nil
 	})
 	return refuses
-}
-
-// send sends the commands as one pipeline, followed by INFO for each section. It returns the INFO replies first.
-func (c *Client) send(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
-	all := slices.Clip(commands)
-	for _, section := range sections {
-		all = append(all, []any{"info", section})
-	}
-	replies, err := c.sender.Send(ctx, all...)
-	if err != nil || len(sections) == 0 {
-		return replies, err
-	}
-	return slices.Concat(replies[len(commands):], replies[:len(commands)]), nil
 }

@@ -2,6 +2,7 @@ package opaque
 
 import (
 	"context"
+	"slices"
 
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
@@ -25,12 +26,15 @@ type Link struct {
 // rename its keys consistently. Such replies must not count.
 func (l *Link) Send(ctx context.Context, commands [][]any, callers []Caller) ([]wire.Value, error) {
 	p := &pipelineCtx{Context: ctx, client: l.client, callers: callers}
-	sections, commands := splitInfo(commands)
-	replies, err := l.client.send(p, sections, commands)
+	infos := 0
+	for infos < len(commands) && asksForSection(commands[infos]) {
+		infos++
+	}
+	replies, err := l.client.sender.Send(p, rotated(commands, infos)...)
 	if err != nil {
 		return nil, err
 	}
-	return replies, pipeline.MayHaveRun(l.checkNames(p))
+	return rotated(replies, len(commands)-infos), pipeline.MayHaveRun(l.checkNames(p))
 }
 
 // Context returns a ctx that ends at Close.
@@ -39,12 +43,7 @@ func (l *Link) Context() context.Context { return l.life }
 // Close cancels the Link's pipelines. It does not wait.
 func (l *Link) Close() { l.end() }
 
-func splitInfo(commands [][]any) (sections []string, rest [][]any) {
-	for len(commands) > 0 && asksForSection(commands[0]) {
-		sections = append(sections, commands[0][1].(string))
-		commands = commands[1:]
-	}
-	return sections, commands
-}
+// rotated returns a copy of s with its first n elements at the end.
+func rotated[E any](s []E, n int) []E { return slices.Concat(s[n:], s[:n]) }
 
 func asksForSection(command []any) bool { return len(command) == 2 && command[0] == "info" }

@@ -124,7 +124,7 @@ func (l *Link) checkNames(p *pipelineCtx) error {
 	} else {
 		twin.callers = []Caller{{Ctx: watched.Ctx, IsLender: true}}
 	}
-	if _, err := l.client.send(twin, nil, [][]any{l.client.cfg.Release.Trial(watched.Key)}); err != nil {
+	if _, err := l.client.sender.Send(twin, l.client.cfg.Release.Trial(watched.Key)); err != nil {
 		return err
 	}
 	if _, twinSentAs := twin.seen(); twinSentAs == sentAs {
