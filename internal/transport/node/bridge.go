@@ -31,7 +31,8 @@ type bridge struct {
 	client   *opaque.Client
 	link     *opaque.Link
 	suspects *suspects
-	ctx      context.Context // of the link, which is closed with the connection
+	ctx      context.Context // of its pipelines; it ends with the connection
+	cancel   context.CancelFunc
 
 	awaited     atomic.Bool                   // the worker must be woken at the end of a batch
 	doubted     atomic.Bool                   // a hook has stopped a pipeline, and the server has not been asked who it is since
@@ -68,10 +69,8 @@ func (n *Node) connectThroughClient(ctx context.Context, isOverdue bool) (*conn,
 		return nil, err
 	}
 	c := newConn(n, link.Greeting, new(handshake.Login))
-	c.bridge = &bridge{
-		conn: c, client: n.client, link: link, suspects: &n.suspects, ctx: link.Context(),
-		carriers: make(chan *batch),
-	}
+	c.bridge = &bridge{conn: c, client: n.client, link: link, suspects: &n.suspects, carriers: make(chan *batch)}
+	c.bridge.ctx, c.bridge.cancel = context.WithCancel(context.Background())
 	c.out.keepsArgs, c.out.divert = true, c.bridge.divert
 	return c, nil
 }

@@ -222,7 +222,7 @@ func (c *conn) abandon(b *batch, why error) {
 
 func (c *conn) hangUp() {
 	if c.bridge != nil {
-		c.bridge.link.Close()
+		c.bridge.cancel()
 		return
 	}
 	c.socket.HangUp()

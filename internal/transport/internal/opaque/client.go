@@ -89,7 +89,7 @@ func (c *Client) Advise(err error) error {
 	return err
 }
 
-// Connect greets the server, and returns a Link that the caller must close. After one of the client's connections has
+// Connect greets the server, and returns a Link to it. After one of the client's connections has
 // died, all its idle connections may be dead too. The server is not to blame for them, so Connect tries again if a
 // greeting meets a closed connection then. isOverdue says that a connection which is still in use may have died.
 //
@@ -161,8 +161,7 @@ func (c *Client) greet(ctx context.Context, past History) (*Link, error) {
 	if err := c.cfg.Greet(handshake.Through(ctx, c.sender), &greeting); err != nil { // the client logs in by itself
 		return nil, err
 	}
-	life, end := context.WithCancel(context.Background())
-	return &Link{Greeting: greeting, client: c, life: life, end: end}, nil
+	return &Link{Greeting: greeting, client: c}, nil
 }
 
 // spreadsKeys reports whether a wrapper hides a ClusterClient or a Ring. Only those clients refuse a Watch without keys,

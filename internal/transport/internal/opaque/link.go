@@ -15,8 +15,6 @@ type Link struct {
 	Greeting handshake.Greeting
 
 	client *Client
-	life   context.Context // ends at Close; like all fields, it is set by the greeting and never changes
-	end    context.CancelFunc
 }
 
 // Send sends the commands as one pipeline, and returns the replies in their order. Leading INFO commands are sent last,
@@ -36,12 +34,6 @@ func (l *Link) Send(ctx context.Context, commands [][]any, callers []Caller) ([]
 	}
 	return rotated(replies, len(commands)-infos), pipeline.MayHaveRun(l.checkNames(p))
 }
-
-// Context returns a ctx that ends at Close.
-func (l *Link) Context() context.Context { return l.life }
-
-// Close cancels the Link's pipelines. It does not wait.
-func (l *Link) Close() { l.end() }
 
 // rotated returns a copy of s with its first n elements at the end.
 func rotated[E any](s []E, n int) []E { return slices.Concat(s[n:], s[:n]) }

@@ -52,7 +52,6 @@ func newRig(t *testing.T, visit func(ctx context.Context, args []any)) *rig {
 	var err error
 	r.link, err = New(cfg, client).Connect(t.Context(), noHistory{}, false)
 	require.NoError(t, err)
-	t.Cleanup(r.link.Close)
 	return r
 }
 
