@@ -3,6 +3,7 @@ package opaque
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -39,10 +40,11 @@ type History interface {
 type Client struct {
 	cfg     Config
 	sender  *pipeline.Sender
-	vetted  vetted        // caches the checks that the hooks do not build key names from ctx values
-	ended   atomic.Uint32 // how many connections had ended at the latest Connect; only Connect writes it
-	excuses atomic.Int64  // how many more greetings may meet a closed connection, and be tried again
-	refused atomic.Bool   // a hook, perhaps a rate limiter, failed the latest Link; Connect then begins without pings
+	group   sync.WaitGroup // counts the goroutines that [Client.Go] has started
+	vetted  vetted         // caches the checks that the hooks do not build key names from ctx values
+	ended   atomic.Uint32  // how many connections had ended at the latest Connect; only Connect writes it
+	excuses atomic.Int64   // how many more greetings may meet a closed connection, and be tried again
+	refused atomic.Bool    // a hook, perhaps a rate limiter, failed the latest Link; Connect then begins without pings
 }
 
 // New returns a Client that sends through client. It sends nothing yet.
@@ -60,10 +62,10 @@ func New(cfg Config, client pipeline.Client) *Client {
 func (c *Client) Busy() int { return c.sender.Busy() }
 
 // Go runs f, which uses the client, on a new goroutine.
-func (c *Client) Go(f func()) { c.sender.Go(f) }
+func (c *Client) Go(f func()) { c.group.Go(f) }
 
 // Wait waits for the goroutines that [Client.Go] has started.
-func (c *Client) Wait() { c.sender.Wait() }
+func (c *Client) Wait() { c.group.Wait() }
 
 // NoteFailure records the error that has ended a Link. If a hook caused it, the next Connect begins without pings.
 func (c *Client) NoteFailure(err error) { c.refused.Store(pipeline.IsHookError(err)) }

@@ -2,7 +2,6 @@ package pipeline
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,8 +22,8 @@ func TimeFor(commands int) time.Duration {
 }
 
 // Sender sends pipelines through a client of the application. The client may block on a pipeline for as long as its own
-// settings allow, so the Sender counts the open pipelines, and owns the goroutines that use the client. Its exported fields
-// are set once, and its methods are safe for concurrent use.
+// settings allow, so the Sender counts the open pipelines. Its exported fields are set once, and its methods are safe for
+// concurrent use.
 type Sender struct {
 	Client   Client
 	Timeout  time.Duration  // the usual time limit in a pipeline's ctx, which the client may ignore
@@ -32,8 +31,7 @@ type Sender struct {
 	Observe  Observer       // sees each pipeline's commands after the client's hooks, which may rewrite them; may be nil
 	Returned func(busy int) // is called after each pipeline, with the number of those that are still open
 
-	group sync.WaitGroup // counts the goroutines that [Sender.Go] has started
-	busy  atomic.Int32   // how many pipelines and commands have not returned
+	busy atomic.Int32 // how many pipelines and commands have not returned
 }
 
 // Send sends the commands as one pipeline. If a reply is missing, it returns the earlier replies and the reason.
@@ -59,9 +57,3 @@ func (s *Sender) Process(ctx context.Context, client *redis.Client, args []any) 
 
 // Busy returns how many pipelines and commands have not come back.
 func (s *Sender) Busy() int { return int(s.busy.Load()) }
-
-// Go runs f, which uses the client, on a new goroutine.
-func (s *Sender) Go(f func()) { s.group.Go(f) }
-
-// Wait waits for the goroutines that [Sender.Go] has started.
-func (s *Sender) Wait() { s.group.Wait() }
