@@ -98,14 +98,10 @@ func (b *Book) indexOf(run string) int {
 // MayEvict reports whether a server may evict, so that an acquire needs fresh news.
 func (b *Book) MayEvict() bool { return b.evicting.Load() != nil }
 
-// IsStale reports whether the news of a server is older than Period, or than Freshness if that server may evict.
+// IsStale reports whether the news of a server that may evict is older than Freshness.
 func (b *Book) IsStale(now clock.Instant) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return slices.ContainsFunc(b.latest, func(r reading) bool {
-		age := now.Since(r.at)
-		return age >= Period || r.mayEvict && age >= Freshness
-	})
+	servers := b.evicting.Load()
+	return servers != nil && slices.ContainsFunc(*servers, func(r reading) bool { return r.mayEvict && now.Since(r.at) >= Freshness })
 }
 
 // Danger returns why a key may be evicted, or nil. For the key "", all servers must be in danger.

@@ -79,7 +79,7 @@ func TestOnlyAServerThatMayEvictNeedsFreshNews(t *testing.T) {
 		require.Equal(t, want, b.MayEvict(), "%+v", s)
 		require.False(t, b.IsStale(now.Add(Freshness-1)), "%+v", s)
 		require.Equal(t, want, b.IsStale(now.Add(Freshness)), "%+v", s)
-		require.True(t, b.IsStale(now.Add(Period)), "%+v", s)
+		require.Equal(t, want, b.IsStale(now.Add(Period)), "%+v", s)
 	}
 }
 

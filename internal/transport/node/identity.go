@@ -113,10 +113,7 @@ func (c *conn) needsRun(call *Call) bool {
 // that is still open serves as well, because its answer comes before that of any later call.
 func (c *conn) needsMemory(now pulse.Moment) bool {
 	n := c.node
-	if !n.Memory.MayEvict() || n.Trusted {
-		return false
-	}
-	return n.Memory.IsStale(now.Clock) && (c.bridge != nil || now.Clock.Since(c.askedRole) >= eviction.Freshness)
+	return !n.Trusted && n.Memory.IsStale(now.Clock) && (c.bridge != nil || now.Clock.Since(c.askedRole) >= eviction.Freshness)
 }
 
 // askInfo adds the question who the server is to the batch.
