@@ -346,7 +346,6 @@ func (n *Node) Fault() error {
 // Stats is a snapshot of a node.
 type Stats struct {
 	Fault     error // why the node is down; nil if it is not
-	Refusing  error // the error in answer to every acquire and renewal; nil if there is none
 	Overdue   bool  // a call has had no answer for the node timeout, so the node takes no acquires
 	DownFor   time.Duration
 	RoundTrip time.Duration
@@ -362,7 +361,7 @@ type Stats struct {
 func (n *Node) Stats() Stats {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	s := Stats{Fault: n.fault, Refusing: n.Refusal(), RoundTrip: n.RoundTrip(), Queued: n.queue.len()}
+	s := Stats{Fault: n.fault, RoundTrip: n.RoundTrip(), Queued: n.queue.len()}
 	s.Carried, s.Untracked = n.carried.Load(), n.whyUntracked()
 	s.Overdue = n.age(n.Pulse.Now()) >= n.Timeout
 	s.Debts = n.ledger.len() + n.ledger.out + n.holds.len() + n.holds.out

@@ -450,7 +450,7 @@ func TestANodeThatAnswersEveryCommandWithAnErrorIsToldOnce(t *testing.T) {
 		synctest.Wait()
 		require.Len(t, b.reports(), 1)
 		require.ErrorContains(t, b.reports()[0], "out of memory")
-		require.ErrorContains(t, b.node.Stats().Refusing, "OOM")
+		require.ErrorContains(t, b.node.Refusal(), "OOM")
 		require.Empty(t, b.faults())
 		b.set(nil)
 		b.submit(Acquire, "set", "k")

@@ -146,7 +146,7 @@ func (c *Cluster) RoundTrip() time.Duration {
 // Stats returns the state of the Cluster.
 func (c *Cluster) Stats() node.Stats {
 	primaries := c.primaries()
-	s := node.Stats{Fault: c.Fault(), Refusing: c.Refusal(), RoundTrip: c.RoundTrip(), Debts: c.limbo.Stats().Debts}
+	s := node.Stats{Fault: c.Fault(), RoundTrip: c.RoundTrip(), Debts: c.limbo.Stats().Debts}
 	s.Overdue, s.DownFor = len(primaries) > 0, never
 	for _, p := range primaries {
 		own := p.member.node.Stats()

@@ -141,7 +141,7 @@ func TestThreeRefusalsInARowOnAnyMembersCountUntilASuccess(t *testing.T) {
 			require.NoError(t, r.Refusal())
 			require.Error(t, r.acquire(block).err())
 		}
-		require.True(t, wire.RefusesWrites(r.Stats().Refusing))
+		require.True(t, wire.RefusesWrites(r.Refusal()))
 		require.False(t, r.Answers(r.Clock()))
 		r.acquire(onC).succeedsOn(r.c)
 		require.NoError(t, r.Refusal())
