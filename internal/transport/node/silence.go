@@ -68,11 +68,9 @@ func (w *worker) raiseExtraTime(s connState, now pulse.Moment) {
 }
 
 // TimeToRestore returns how long the server may be silent while so many restores are under way. A socket shows each reply
-// as it arrives, but a client only the last. Other calls get no more time, because their rounds would not wait.
+// as it arrives, but a client only the last, so only a bridge counts them. Other calls get no more time, because their
+// rounds would not wait.
 func (n *Node) TimeToRestore(restores int) time.Duration {
-	if !n.Opaque() {
-		return n.Timeout
-	}
 	return max(n.Timeout, pipeline.TimeFor(restores))
 }
 
