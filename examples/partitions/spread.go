@@ -13,6 +13,7 @@ import (
 
 const (
 	// Every live instance is a reader of this key. Never lock it without Shared: a writer would keep new members out.
+	// Members hold it for good, so leave its key label out of the alert RedlockHeldTooLong.
 	membersKey = "lock:ingest:members"
 
 	// Each partition is a permit of this key. Only the permit keeps a second worker out, so a wrong count of

@@ -11,7 +11,7 @@ import (
 
 const (
 	// rejoinDelay is how long a primary of a Redis Cluster refuses commands with keys after it has loaded its data. A
-	// holder cannot restore its keys meanwhile, and through a wrapped go-redis client it cannot even see the restart.
+	// holder cannot restore its keys meanwhile.
 	rejoinDelay = 2 * time.Second
 
 	// longestLoad is the longest time that a server is assumed to spend loading its data. Without this limit, a server of
