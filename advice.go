@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/wire"
+	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
 
 // This file says what may help after a call has failed, or while it is blocked. Nothing here changes what a call does.
@@ -26,10 +28,32 @@ func (e *QuorumError) adviceOnFaults() string {
 		return fmt.Sprintf(" (%v)", e.advice)
 	case e.class == ErrLost && e.Op != string(lease.OpResume): // to the holder, all these causes look alike
 		return " (the key was deleted, evicted or released by force, or the server lost its data, or the lock was resumed elsewhere)"
+	case e.Keys != nil && errors.Is(errors.Join(e.faults().Errs()...), wire.ErrKeyDenied):
+		return e.adviceOnPatterns()
 	case e.isTunable && mayBeBusy(e.Nodes[0].Err): // no other node can stand in for a busy one
 		return fmt.Sprintf(" (if the server is only busy, raise %v)", phrase.NodeTimeout)
 	}
 	return ""
+}
+
+// keyStem matches a key up to its first colon, but stops before any character that an ACL's pattern would have to escape.
+var keyStem = regexp.MustCompile(`^[\pL\pN_./{}-]{0,64}:?`)
+
+// adviceOnPatterns names the patterns of an ACL that cover the keys and their side keys. It names both kinds, because a
+// server does not tell which key it has denied.
+func (e *QuorumError) adviceOnPatterns() string {
+	var patterns []string
+	var tagAdvice string
+	for _, key := range e.Keys {
+		stem := keyStem.FindString(e.prefix + key)
+		patterns = append(patterns, "~"+stem+"*")
+		if !wire.HasTag(e.prefix + key) {
+			patterns = append(patterns, "~{"+stem+"*")
+			tagAdvice = "; a key that ends in a {tag} needs no pattern with a brace, but rename a key in all its clients at once"
+		}
+	}
+	slices.Sort(patterns)
+	return fmt.Sprintf(" (allow patterns such as %s%s)", keyname.List(slices.Compact(patterns)), tagAdvice)
 }
 
 // isTunable reports whether a failure is that of a single node, to which WithNodeTimeout would give more time.

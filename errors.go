@@ -116,6 +116,7 @@ type QuorumError struct {
 	TTL                      time.Duration // asked for; 0 for inspect and ping, and for release without MinHold
 	Nodes                    []NodeError   // one per configured node, in their order; nil if no node was asked
 
+	prefix string        // what the nodes have before each of Keys
 	owner  string        // of the lock that was in the way; "" if it is not known
 	lasts  time.Duration // how long the restart guard leaves no quorum
 	advice error         // on that pause; set if lasts is
@@ -168,7 +169,7 @@ func (l *Locker) describe(keys []string, f *lease.Failure) *QuorumError {
 	e := &QuorumError{
 		Op: string(f.Op), Keys: keys, Quorum: l.nodes.Quorum,
 		Granted: f.Tally.Granted, Refused: f.Tally.Refused, Failed: f.Tally.Failed,
-		Elapsed: f.Elapsed, TTL: f.TTL, class: classOf(f), cause: f.Cause,
+		Elapsed: f.Elapsed, TTL: f.TTL, class: classOf(f), cause: f.Cause, prefix: l.cfg.prefix,
 	}
 	e.isTunable = l.isTunable(f)
 	if f.RefusedAtGate() {

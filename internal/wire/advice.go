@@ -177,6 +177,8 @@ func withAdvice(err, advice error) error {
 func adviceFor(cause string) error {
 	begins := func(prefix string) bool { return strings.HasPrefix(cause, prefix) }
 	switch {
+	case deniedKey.MatchString(cause):
+		return Mark(errors.New("the node's user needs rights on this key, and on the keys that redlock keeps beside it"), ErrKeyDenied)
 	case begins("NOPERM") && strings.Contains(cause, "to run the 'cluster"):
 		return errors.New("the user of a Cluster needs CLUSTER SLOTS: add +cluster|slots to its rights")
 	case begins("NOPERM") && strings.Contains(cause, "to run the 'select'"):

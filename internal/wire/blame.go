@@ -19,6 +19,7 @@ const (
 	ErrTimedOut  Fact = "timed out" // any other timeout
 	ErrDuplicate Fact = "the same server"
 	ErrFull      Fact = "full, or about to evict"
+	ErrKeyDenied Fact = "the user may not use a key"
 	ErrLoading   Fact = "loading its data"
 	ErrProvider  Fact = "the credentials provider" // it has panicked
 	ErrSpeaksTLS Fact = "the node speaks TLS"

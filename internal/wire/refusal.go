@@ -20,6 +20,9 @@ var (
 	// aclCause matches the refusals of an ACL.
 	aclCause = regexp.MustCompile(`(?i)\bNOPERM\b|ACL failure in script|the user executing the script can't`)
 
+	// deniedKey matches those refusals of an ACL that are about a key, and not about a channel or a database.
+	deniedKey = regexp.MustCompile(`(permissions to|can't) access (a key|the '.*' key|(at least )?one of the keys)`)
+
 	// argumentCause matches the errors of a server that knows a command, but not its arguments.
 	argumentCause = regexp.MustCompile(`(?i)section|subcommand|wrong number of arguments|syntax error`)
 

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"errors"
 	"regexp"
 	"strings"
 	"testing"
@@ -68,5 +69,22 @@ func TestEachCodeInAListHasARowAmongTheErrorReplies(t *testing.T) {
 func TestTheWriteProbePassesHoweverAServerWordsAnInvalidNumber(t *testing.T) {
 	for _, text := range []string{"ERR value is not an integer or out of range", "ERR not started as an integer"} {
 		assert.True(t, PassesWriteProbe(Value{Kind: Failure, Text: text}), text)
+	}
+}
+
+func TestOnlyADeniedKeyIsMarkedAsOne(t *testing.T) {
+	for text, isOfKey := range map[string]bool{
+		"NOPERM this user has no permissions to access one of the keys used as arguments":     true,
+		"NOPERM No permissions to access a key":                                               true,
+		"NOPERM User app has no permissions to access the 'a' key":                            true,
+		"ERR ACL failure in script: No permissions to access a key":                           true,
+		"ERR The user executing the script can't access at least one of the keys mentioned":   true,
+		"ERR The user executing the script can't run this command or subcommand":              false,
+		"NOPERM this user has no permissions to run the 'set' command":                        false,
+		"NOPERM this user has no permissions to access one of the channels used as arguments": false,
+		"NOPERM No permissions to access a channel":                                           false,
+		deniesDatabase: false,
+	} {
+		assert.Equal(t, isOfKey, errors.Is(Explain(Error(text)), ErrKeyDenied), text)
 	}
 }
