@@ -10,8 +10,9 @@ import (
 
 const compareUsage = `usage: bench compare before.json after.json
 Each file has one or more results of bench -json, all of one set-up. Shown are
-what differs between the set-ups, the medians of both, and their ratio where
-chance cannot explain it. A ratio needs five runs on each side, in turns:
+the builds, what differs between the set-ups, the medians of both, and their
+ratio where chance cannot explain it. A ratio needs five runs on each side, in
+turns:
 ` + show.TurnsRecipe
 
 // compare is the whole of bench compare: it prints the results of two files side by side and returns the exit status.

@@ -3,8 +3,10 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"html"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -56,6 +58,20 @@ func TestWhatIsNoResultIsRefused(t *testing.T) {
 		require.Contains(t, stderr, want)
 		require.Equal(t, 1, strings.Count(stderr, "\n"), "one line")
 	}
+}
+
+func TestTheBuildOfARunReachesItsReportAndAComparison(t *testing.T) {
+	info, _ := debug.ReadBuildInfo()
+	require.NotEmpty(t, info.Main.Version)
+	report := filepath.Join(t.TempDir(), "report.html")
+	_, r, _ := runJSON(t, t.Context(), "-embed", "-d", "10ms", "-report", report)
+	require.Equal(t, info.Main.Version, r.Build)
+	page, err := os.ReadFile(report)
+	require.NoError(t, err)
+	require.Contains(t, html.UnescapeString(string(page)), r.Build)
+	status, stdout, _ := runFor(t, t.Context(), "compare", "internal/result/testdata/02d1038b.json", saved(t, "new.json", &r))
+	require.Equal(t, exitMeasured, status)
+	require.Equal(t, 1, strings.Count(stdout, r.Build), stdout)
 }
 
 func TestCompareTakesTwoFiles(t *testing.T) {

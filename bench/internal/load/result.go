@@ -3,6 +3,7 @@ package load
 import (
 	"cmp"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"time"
 
@@ -22,6 +23,7 @@ func (l *Load) Result(s settings.Settings, kind string, nodes []result.Node, par
 	r := &result.Result{
 		Tool:    "redlock-bench",
 		Format:  result.Format,
+		Build:   build(),
 		Started: l.start.UTC().Truncate(time.Millisecond),
 		Partial: partial,
 		Inputs: result.Inputs{
@@ -60,6 +62,15 @@ func (l *Load) Result(s settings.Settings, kind string, nodes []result.Node, par
 	}
 	r.Floor = result.FloorOf(r.Nodes, r.Quorum, r.Results[result.Acquire].Latencies)
 	return r
+}
+
+// build returns the version of the module that has both bench and the library. Between releases, it ends in the commit.
+// After go run, it is only "(devel)".
+func build() string {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		return info.Main.Version
+	}
+	return ""
 }
 
 // addRefusals notes which nodes answer pings and refuse locks, as replicas do. A node whose pings take longer than

@@ -21,6 +21,7 @@ const OpenLoop, ClosedLoop = "open", "closed"
 type Result struct {
 	Tool        string            `json:"tool"`   // "redlock-bench"
 	Format      int               `json:"format"` // of this document; grows when a field changes its meaning
+	Build       string            `json:"build"`  // Go's version of the redlock module; "" in results of older versions
 	Started     time.Time         `json:"started"`
 	Partial     bool              `json:"partial"` // interrupted before the duration was over
 	Inputs      Inputs            `json:"inputs"`

@@ -18,6 +18,7 @@ func TestStoredResultsAreReadAndCompared(t *testing.T) {
 		"93ac58f.json":  {Count: 5310, P50: 33, P90: 71.2, P99: 218.1, P999: 3735.6, Max: 5472.3},
 		"f6cdd6f.json":  {Count: 5404, P50: 46.3, P90: 100.4, P99: 165.9, P999: 248.8, Max: 1245.2},
 		"6928de78.json": {Count: 24, P50: 995.3, P90: 2228.2, P99: 2981.9, P999: 2981.9, Max: 2981.9},
+		"02d1038b.json": {Count: 599, P50: 18.2, P90: 46.6, P99: 704.5, P999: 3145.7, Max: 4390.9},
 	} {
 		t.Run(file, func(t *testing.T) {
 			runs, err := result.Read(filepath.Join("testdata", file))
@@ -25,7 +26,8 @@ func TestStoredResultsAreReadAndCompared(t *testing.T) {
 			require.Len(t, runs, 1)
 			stored := runs[0]
 			require.Equal(t, acquire, stored.Results[0].Latencies)
-			if file != "6928de78.json" {
+			require.Empty(t, stored.Build)
+			if file == "93ac58f.json" || file == "f6cdd6f.json" {
 				require.EqualValues(t, 200, stored.Inputs.NodeTimeoutMs, "the file lacks this field")
 			}
 			for _, other := range []*result.Result{stored, resulttest.Sample()} {

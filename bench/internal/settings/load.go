@@ -86,7 +86,8 @@ func (s *Settings) takeRTTs(text string, ownNodes string) (err error) {
 
 func (s *Settings) takeFaults(text string, ownNodes string) (err error) {
 	if ownNodes != "" {
-		return errors.New("-fault is for spawned nodes: leave out " + ownNodes)
+		return fmt.Errorf("-fault is for spawned nodes: leave out %s; to choose between a Cluster and three servers, "+
+			"see the table at docs/set-ups.md#what-maintenance-costs", ownNodes)
 	}
 	s.spawn = cmp.Or(s.spawn, nodes.UsualCount)
 	if s.Faults, err = faults.Parse(text); err == nil {

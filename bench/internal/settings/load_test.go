@@ -43,6 +43,7 @@ func TestWrongFlagsOfTheLoadAreRefused(t *testing.T) {
 		"-fault is for spawned nodes":   {"-nodes", "redis://a", "-fault", "kill:0@1s"},
 		`-fault: "kill:3@1s": there is`: {"-spawn", "3", "-fault", "kill:3@1s"},
 		`-fault: "x": not a fault`:      {"-spawn", "3", "-fault", "x"},
+		"docs/set-ups.md":               {"-nodes", "redis+cluster://a:1", "-fault", "kill:0@1s"},
 		"leave out -nodes":              {"-nodes", "redis://a", "-rtt", "1ms"},
 		"has 2 round trips for the 3":   {"-spawn", "3", "-rtt", "1ms,2ms"},
 		`number 2, "5"`:                 {"-rtt", "1ms,5"},

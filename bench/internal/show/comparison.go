@@ -1,6 +1,7 @@
 package show
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math"
@@ -78,6 +79,7 @@ func writeSide(b *strings.Builder, title, name string, runs []*result.Result) {
 		units.Counted(len(r.Nodes), r.Inputs.Nodes+" node"), loadText(r.Inputs), units.Counted(r.Inputs.Keys, "key"),
 		units.Time(r.Inputs.TTLMs), lockText(r.Inputs), units.Counted(len(runs), "run"), units.Time(r.Inputs.DurationMs),
 		r.Started.UTC().Format(time.DateTime+" UTC")), ""))
+	b.WriteString(wrapped("build of redlock: "+builds(runs...), "  "))
 	busy := slices.DeleteFunc(slices.Clone(runs), func(r *result.Result) bool { return !r.IsBusy() })
 	switch {
 	case len(busy) > 0 && len(runs) == 1:
@@ -86,6 +88,16 @@ func writeSide(b *strings.Builder, title, name string, runs []*result.Result) {
 		b.WriteString(wrapped(fmt.Sprintf("THE MACHINE WAS BUSY in %d of them. In the first of those, %s",
 			len(busy), machineText(busy[0])), "  "))
 	}
+}
+
+// builds names each build among the runs once. A build is not part of the set-up, because users compare builds on purpose.
+func builds(runs ...*result.Result) string {
+	var all []string
+	for _, r := range runs {
+		all = append(all, cmp.Or(r.Build, "not recorded"))
+	}
+	slices.Sort(all)
+	return strings.Join(slices.Compact(all), ", ")
 }
 
 func writeDifferences(b *strings.Builder, found []difference, uncompared string) {

@@ -61,6 +61,19 @@ func TestComparisonShowsMediansAndTheRatiosThatRunsSupport(t *testing.T) {
 	require.NotContains(t, text, TurnsRecipe)
 }
 
+func TestEachSideShowsItsBuildsAndTheyChangeNothingElse(t *testing.T) {
+	before, after := everyOtherMinute(0, 450, 400, 500, 440, 460), everyOtherMinute(1, 900, 800, 1000, 880, 920)
+	unrecorded := comparedRuns(t, before, after)
+	for i := range before {
+		before[i].Build, after[i].Build = "v1.0.0", "v1.1.0"
+	}
+	after[3].Build = "v1.2.0"
+	want := strings.Replace(unrecorded, "not recorded", "v1.0.0", 1)
+	want = strings.Replace(want, "not recorded", "v1.1.0, v1.2.0", 1)
+	require.NotEqual(t, unrecorded, want)
+	require.Equal(t, want, comparedRuns(t, before, after))
+}
+
 func TestRunsThatChanceCanExplainGetNoRatio(t *testing.T) {
 	before := everyOtherMinute(0, 450, 400, 500, 440, 460)
 	three := everyOtherMinute(1, 900, 800, 1000)

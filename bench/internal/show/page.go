@@ -95,7 +95,8 @@ func pageOf(r *result.Result) page {
 		Advice:          advise(r),
 		Notes:           r.Notes,
 		Inputs:          facts(r.Inputs),
-		Around:          append(facts(r.Environment), fact{"format of the result", units.Count(int64(r.Format))}),
+		Around: append(facts(r.Environment), fact{"build of redlock", builds(r)},
+			fact{"format of the result", units.Count(int64(r.Format))}),
 	}
 	for _, f := range r.Failures {
 		p.Examples = append(p.Examples, example{f.Operation + ", " + f.Class, f.Example})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"html/template"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/redlock-go/redlock/bench/internal/result"
@@ -49,7 +50,7 @@ func sweepPageOf(swept *result.SweepResult) sweepPage {
 	if len(s.Runs) > 0 {
 		first := s.Runs[0]
 		p.When = first.Started.UTC().Format("2006-01-02 15:04:05 UTC")
-		p.Inputs = append(facts(first.Inputs), facts(first.Environment)...)
+		p.Inputs = slices.Concat(facts(first.Inputs), facts(first.Environment), []fact{{"build of redlock", builds(first)}})
 	}
 	return p
 }
