@@ -9,7 +9,7 @@ import (
 	"github.com/redlock-go/redlock/bench/internal/units"
 )
 
-// clusterTTL is what docs/limits.md recommends in a Cluster: a lock survives a failover of up to 45 % of its TTL.
+// clusterTTL is what docs/sentinel-cluster.md advises in a Cluster: a lock survives a failover of up to 45 % of its TTL.
 const clusterTTL = 45 * time.Second
 
 func countKind(r *result.Result, kind string) (count int) {

@@ -36,8 +36,8 @@ func rejoinTime(s *wire.Identity) time.Duration {
 // finished loading, less the drift of our clock and of a rival's clock. No rival counts the Cluster's vote before then:
 //
 //   - By default, a rival waits until the primary has run for a TTL. The other cases are those of GuardBrief.
-//   - A rival that finds the primary refusing keys waits for rejoinDelay plus Grace. If the primary serves keys, as a wrapped
-//     client usually finds, rejoinDelay is over, and the rival waits for Grace. A primary that is still loading has no vote.
+//   - A rival that finds the primary refusing keys waits for rejoinDelay plus Grace. If the primary serves keys,
+//     rejoinDelay is over, and the rival waits for Grace. A primary that is still loading has no vote.
 //   - A rival that cannot tell, because it has a non-Cluster URL or may not access the key that the greeting tries, waits for
 //     rejoinDelay plus Grace ([rejoinTime]). So does a rival that finds the primary serving only reads.
 //
