@@ -73,6 +73,9 @@ func (c *lossyConn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// SetWriteDeadline does nothing, because a deadline must not drop a packet that Write has taken.
+func (c *lossyConn) SetWriteDeadline(time.Time) error { return nil }
+
 func (c *lossyConn) Close() error {
 	c.end()
 	return c.Conn.Close()

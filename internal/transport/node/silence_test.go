@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Unless a row says otherwise, one call has just been written to a socket that is a minute old, and the node timeout is 300 ms.
@@ -86,6 +88,25 @@ func TestExtraTimeIsOnlyForLargeDebtsAndOnlyForAWhile(t *testing.T) {
 	assert.Equal(t, nodeTimeout, w.extraTime(debts, momentAt(time.Second)))
 	assert.Zero(t, w.extraTime(connState{open: 1}, momentAt(time.Second)), "another call")
 	assert.Zero(t, w.extraTime(debts, momentAt(time.Minute)), "later debts")
+}
+
+type plainNames struct{ Router }
+
+func (plainNames) Naming() wire.Naming { return wire.Naming{} }
+
+// A lost packet leaves a busy member with a few dozen debts, and a dial must still come in time when the next packet is lost.
+func TestOnlyManyOfAMembersDebtsGetExtraTime(t *testing.T) {
+	getsExtraTime := func(router Router, debts int) bool {
+		n := &Node{Options: Options{Router: router}}
+		e := encoder{node: n, batch: new(batch), sent: map[string]bool{}}
+		e.single.Store(true)
+		release := wire.Command{Release: wire.Release{Key: "lock:orders", Token: "web-1:4711/Wtq3Ak3oh3hj8aJrPAfu_t"}}
+		e.add(slices.Repeat([]request{{call: &Call{isDebt: true}, cmd: release}}, debts))
+		return e.batch.repeats > 0
+	}
+	assert.False(t, getsExtraTime(plainNames{}, 30))
+	assert.True(t, getsExtraTime(plainNames{}, 1000))
+	assert.True(t, getsExtraTime(nil, 30))
 }
 
 func momentAt(d time.Duration) pulse.Moment {
