@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -37,23 +38,29 @@ func (e *QuorumError) adviceOnFaults() string {
 }
 
 // keyStem matches a key up to its first colon, but stops before any character that an ACL's pattern would have to escape.
-var keyStem = regexp.MustCompile(`^[\pL\pN_./{}-]{0,64}:?`)
+var keyStem = regexp.MustCompile(`^[^:*?[\]\\"'\pZ\pC]{0,64}:?`)
 
 // adviceOnPatterns names the patterns of an ACL that cover the keys and their side keys. It names both kinds, because a
-// server does not tell which key it has denied.
+// server does not tell which key it has denied. It names none that would admit all keys, and none for a key with a } but no tag,
+// whose side keys have other names in a Cluster.
 func (e *QuorumError) adviceOnPatterns() string {
 	var patterns []string
 	var tagAdvice string
 	for _, key := range e.Keys {
-		stem := keyStem.FindString(e.prefix + key)
+		key = e.prefix + key
+		stem, hasTag := keyStem.FindString(key), wire.HasTag(key)
+		if strings.Trim(stem, "{") == "" || !hasTag && strings.Contains(key, "}") {
+			return ""
+		}
 		patterns = append(patterns, "~"+stem+"*")
-		if !wire.HasTag(e.prefix + key) {
+		if !hasTag {
 			patterns = append(patterns, "~{"+stem+"*")
 			tagAdvice = "; a key that ends in a {tag} needs no pattern with a brace, but rename a key in all its clients at once"
 		}
 	}
 	slices.Sort(patterns)
-	return fmt.Sprintf(" (allow patterns such as %s%s)", keyname.List(slices.Compact(patterns)), tagAdvice)
+	return fmt.Sprintf(" (check %v and any hook that renames keys, or allow patterns such as %s%s)",
+		phrase.KeyPrefix, keyname.List(slices.Compact(patterns)), tagAdvice)
 }
 
 // isTunable reports whether a failure is that of a single node, to which WithNodeTimeout would give more time.

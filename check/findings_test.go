@@ -494,6 +494,7 @@ func TestTextsNameWhatIsBesideTheNode(t *testing.T) {
 		{"node-timeout", 3, slowWrites("always"), "WithNodeTimeout(1.3s) or more, or a faster disk"},
 		{"connections-limit", 3, onNode(0, func(f *facts) { f.Connections, f.MaxConnections = 95, 100 }), "95 of at most 100 clients"},
 		{"old-version", 3, onNode(0, func(f *facts) { f.Version, f.redisVersion = "redis 2.4.0", "2.4.0" }), "redis 2.4.0 lacks commands that locks need; use 6.2 or later"},
+		{"has-replicas", 3, onNode(0, func(f *facts) { f.Replicas, f.cluster = 3, true }), "sentinel-cluster.md#cluster"},
 		{"has-replicas", 3, onNode(0, func(f *facts) { f.Replicas = 2 }), "has 2 replicas:"},
 		{"connections-limit", 1, uptimes(dev, time.Hour), "stops after 10 days"},
 		{"has-replicas", 3, onNode(0, func(f *facts) { f.Replicas = 1 }), "has 1 replica:"},

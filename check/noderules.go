@@ -130,9 +130,12 @@ func (s *survey) hasReplicas(f *facts) remark {
 	case len(missing) == 1:
 		rights = "; new clients may wait longer than needed after a failover: give the user " + missing[0]
 	}
+	cure := "pause writes before a planned Sentinel failover (CLIENT PAUSE; see docs/sentinel-cluster.md#a-planned-failover)"
+	if f.cluster {
+		cure = "choose a TTL that outlasts a failover (see docs/sentinel-cluster.md#cluster)"
+	}
 	return warning("has %d replica%s: a failover can lose the latest keys, so new locks pause for a TTL after it, and the "+
-		"former primary may go on granting locks; use nodes without replicas, or pause writes before a planned Sentinel "+
-		"failover (CLIENT PAUSE; see docs/sentinel-cluster.md#a-planned-failover)%s", f.Replicas, plural, rights)
+		"former primary may go on granting locks; use nodes without replicas, or %s%s", f.Replicas, plural, cure, rights)
 }
 
 // isClusterMember reports whether the node is one server of a cluster, instead of the whole.

@@ -252,7 +252,7 @@ func (t *Table) clear() []*Lease {
 		t.watcher.Stop()
 	}
 	leases := t.list()
-	t.leases = nil
+	t.leases, t.granted = nil, grantOrder{}
 	clear(t.copies)
 	return leases
 }

@@ -48,13 +48,14 @@ func TestRealServersADeniedKeyIsCuredByThePatternsInItsError(t *testing.T) {
 		opts     []redlock.AcquireOption
 		patterns []any
 	}{
-		"permits":           {noPrefix, []string{"ingest:exports"}, []redlock.AcquireOption{redlock.Permits(3)}, own},
-		"a fence":           {redlock.WithFencing(), []string{"ingest:ledger"}, nil, own},
-		"a reader":          {noPrefix, []string{"ingest:index"}, []redlock.AcquireOption{redlock.Shared()}, own},
-		"a key prefix":      {redlock.WithKeyPrefix("ingest:"), []string{"imports"}, []redlock.AcquireOption{redlock.Permits(3)}, own},
-		"several keys":      {noPrefix, []string{"ingest:{7}:a", "ingest:{7}:b", "shop:{7}"}, nil, []any{"~ingest:*", "~shop:*"}},
-		"a space in a key":  {redlock.WithFencing(), []string{"daily report"}, nil, []any{"~daily*", "~{daily*"}},
-		"brackets in a key": {redlock.WithFencing(), []string{"row[1]:a"}, nil, []any{"~row*", "~{row*"}},
+		"permits":             {noPrefix, []string{"ingest:exports"}, []redlock.AcquireOption{redlock.Permits(3)}, own},
+		"a fence":             {redlock.WithFencing(), []string{"ingest:ledger"}, nil, own},
+		"a reader":            {noPrefix, []string{"ingest:index"}, []redlock.AcquireOption{redlock.Shared()}, own},
+		"a key prefix":        {redlock.WithKeyPrefix("ingest:"), []string{"imports"}, []redlock.AcquireOption{redlock.Permits(3)}, own},
+		"several keys":        {noPrefix, []string{"ingest:{7}:a", "ingest:{7}:b", "shop:{7}"}, nil, []any{"~ingest:*", "~shop:*"}},
+		"a space in a key":    {redlock.WithFencing(), []string{"daily report"}, nil, []any{"~daily*", "~{daily*"}},
+		"a sign at the start": {redlock.WithFencing(), []string{"@anna:a"}, nil, []any{"~@anna:*", "~{@anna:*"}},
+		"brackets in a key":   {redlock.WithFencing(), []string{"row[1]:a"}, nil, []any{"~row*", "~{row*"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, url := range []string{redistest.URLs(single)[0], cluster.URL()} {
@@ -82,6 +83,17 @@ func TestRealServersADeniedKeyIsCuredByThePatternsInItsError(t *testing.T) {
 			require.NoError(t, tryAsTenant(t, url, redlock.WithKeyPrefix("ingest:"), []string{"{b}"}, redlock.Shared()))
 		}
 	})
+}
+
+func TestRealServersADeniedKeyIsNotToldAPatternThatAdmitsAllKeysOrFailsInACluster(t *testing.T) {
+	t.Parallel()
+	servers := redistest.ForTest(t, 1)
+	confine(t, servers)
+	for _, key := range []string{"[prod]:a", "{ a}", "shop:a}b"} {
+		err := tryAsTenant(t, redistest.URLs(servers)[0], noPrefix, []string{key})
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		require.NotRegexp(t, quotedPattern, err.Error())
+	}
 }
 
 func TestRealServersADeniedCommandIsNotBlamedOnAPattern(t *testing.T) {
