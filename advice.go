@@ -37,20 +37,21 @@ func (e *QuorumError) adviceOnFaults() string {
 	return ""
 }
 
-// keyStem matches a key up to its first colon, but stops before any character that an ACL's pattern would have to escape.
-var keyStem = regexp.MustCompile(`^[^:*?[\]\\"'\pZ\pC]{0,64}:?`)
+// keyStem matches a key up to its first colon, but stops before any character that an ACL or a shell would interpret.
+var keyStem = regexp.MustCompile(`^[\pL\pN_./{}@#+=-]{0,64}:?`)
 
 // adviceOnPatterns names the patterns of an ACL that cover the keys and their side keys. It names both kinds, because a
 // server does not tell which key it has denied. It names none that would admit all keys, and none for a key with a } but no tag,
 // whose side keys have other names in a Cluster.
 func (e *QuorumError) adviceOnPatterns() string {
+	advice := fmt.Sprintf(" (check %v and any hook that renames keys", phrase.KeyPrefix)
 	var patterns []string
 	var tagAdvice string
 	for _, key := range e.Keys {
 		key = e.prefix + key
 		stem, hasTag := keyStem.FindString(key), wire.HasTag(key)
 		if strings.Trim(stem, "{") == "" || !hasTag && strings.Contains(key, "}") {
-			return ""
+			return advice + ")"
 		}
 		patterns = append(patterns, "~"+stem+"*")
 		if !hasTag {
@@ -59,8 +60,7 @@ func (e *QuorumError) adviceOnPatterns() string {
 		}
 	}
 	slices.Sort(patterns)
-	return fmt.Sprintf(" (check %v and any hook that renames keys, or allow patterns such as %s%s)",
-		phrase.KeyPrefix, keyname.List(slices.Compact(patterns)), tagAdvice)
+	return fmt.Sprintf("%s, or allow patterns such as %s%s)", advice, keyname.List(slices.Compact(patterns)), tagAdvice)
 }
 
 // isTunable reports whether a failure is that of a single node, to which WithNodeTimeout would give more time.

@@ -132,7 +132,7 @@ func (s *survey) hasReplicas(f *facts) remark {
 	}
 	cure := "pause writes before a planned Sentinel failover (CLIENT PAUSE; see docs/sentinel-cluster.md#a-planned-failover)"
 	if f.cluster {
-		cure = "choose a TTL that outlasts a failover (see docs/sentinel-cluster.md#cluster)"
+		cure = "choose a TTL of over twice the time of a failover, usually 45 s (see docs/sentinel-cluster.md#cluster)"
 	}
 	return warning("has %d replica%s: a failover can lose the latest keys, so new locks pause for a TTL after it, and the "+
 		"former primary may go on granting locks; use nodes without replicas, or %s%s", f.Replicas, plural, cure, rights)

@@ -89,7 +89,7 @@ func TestRealServersADeniedKeyIsNotToldAPatternThatAdmitsAllKeysOrFailsInACluste
 	t.Parallel()
 	servers := redistest.ForTest(t, 1)
 	confine(t, servers)
-	for _, key := range []string{"[prod]:a", "{ a}", "shop:a}b"} {
+	for _, key := range []string{"[prod]:a", "{ a}", "$job", "shop:a}b"} {
 		err := tryAsTenant(t, redistest.URLs(servers)[0], noPrefix, []string{key})
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
 		require.NotRegexp(t, quotedPattern, err.Error())

@@ -257,17 +257,17 @@ func (e *encoder) add(lists ...[]request) {
 		default:
 			r.shared = int32(e.joinReleases(b.requests[next:], naming) - 1)
 		}
-		if r.call.outlives || (r.call.isDebt || r.call.Restores) && e.isLarge() {
+		if r.call.outlives || (r.call.isDebt || r.call.Restores) && e.isLarge(r) {
 			b.repeats++
 		}
 		next += 1 + int(r.shared)
 	}
 }
 
-// isLarge reports whether a narrow link may take long to bring the first reply to the batch. A member sends each debt as a command
+// isLarge reports whether a narrow link may take long to bring the reply to r. A member sends each release of one key as a command
 // of its own, so the few that follow a lost packet exceed maxSmall. With extra time for those, it would dial too late for the next loss.
-func (e *encoder) isLarge() bool {
-	if e.node.Router != nil {
+func (e *encoder) isLarge(r *request) bool {
+	if e.node.Router != nil && !r.cmd.Own() {
 		return len(e.bytes) > minBlocking
 	}
 	return len(e.bytes) > maxSmall

@@ -95,18 +95,19 @@ type plainNames struct{ Router }
 func (plainNames) Naming() wire.Naming { return wire.Naming{} }
 
 // A lost packet leaves a busy member with a few dozen debts, and a dial must still come in time when the next packet is lost.
-func TestOnlyManyOfAMembersDebtsGetExtraTime(t *testing.T) {
-	getsExtraTime := func(router Router, debts int) bool {
+func TestAMembersFewSmallReleasesGetNoExtraTime(t *testing.T) {
+	getsExtraTime := func(router Router, cmd wire.Command, debts int) bool {
 		n := &Node{Options: Options{Router: router}}
 		e := encoder{node: n, batch: new(batch), sent: map[string]bool{}}
 		e.single.Store(true)
-		release := wire.Command{Release: wire.Release{Key: "lock:orders", Token: "web-1:4711/Wtq3Ak3oh3hj8aJrPAfu_t"}}
-		e.add(slices.Repeat([]request{{call: &Call{isDebt: true}, cmd: release}}, debts))
+		e.add(slices.Repeat([]request{{call: &Call{isDebt: true}, cmd: cmd}}, debts))
 		return e.batch.repeats > 0
 	}
-	assert.False(t, getsExtraTime(plainNames{}, 30))
-	assert.True(t, getsExtraTime(plainNames{}, 1000))
-	assert.True(t, getsExtraTime(nil, 30))
+	release := wire.Command{Release: wire.Release{Key: "lock:orders", Token: "web-1:4711/Wtq3Ak3oh3hj8aJrPAfu_t"}}
+	assert.False(t, getsExtraTime(plainNames{}, release, 30))
+	assert.True(t, getsExtraTime(plainNames{}, release, 1000))
+	assert.True(t, getsExtraTime(nil, release, 30))
+	assert.True(t, getsExtraTime(plainNames{}, wire.Command{Args: slices.Repeat([]any{"lock:orders"}, 200)}, 1), "one large command")
 }
 
 func momentAt(d time.Duration) pulse.Moment {
