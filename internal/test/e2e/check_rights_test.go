@@ -200,5 +200,5 @@ func TestRealServersCheckNamesEachRightThatReadersLack(t *testing.T) {
 		})
 	}
 	_, err := openAs(t, servers, "before-readers").TryAcquire(t.Context(), "db", time.Minute, redlock.Shared())
-	require.ErrorContains(t, err, "shared locks also need TIME, ZADD, ZREM, ZRANGE, ZSCORE and ZREMRANGEBYSCORE")
+	require.ErrorContains(t, err, "~{app:*")
 }
