@@ -58,18 +58,19 @@ end
 
 -- listReaders gives the name of the set the prefix and the suffix that a hook has given the key. If the key is "1" and the
 -- suffix is ":v1", the name can be split in two ways. So each way is tried, until one names a set that exists.
+-- The last way comes first, because a prefix alone is usual, and Valkey refuses all commands after one for another slot.
 local function listReaders()
 	local result
-	local at = string.find(key, givenKey, 1, true)
-	while at do
-		local set = string.sub(key, 1, at - 1) .. readersKey .. string.sub(key, at + #givenKey)
-		local found = readersIn(set)
-		if type(found) == 'table' and (#found > 0 or redis.pcall('EXISTS', set) == 1) then
-			return found
-		elseif type(result) ~= 'string' then
-			result = found
+	for at = #key - #givenKey + 1, 1, -1 do
+		if string.sub(key, at, at + #givenKey - 1) == givenKey then
+			local set = string.sub(key, 1, at - 1) .. readersKey .. string.sub(key, at + #givenKey)
+			local found = readersIn(set)
+			if type(found) == 'table' and (#found > 0 or redis.pcall('EXISTS', set) == 1) then
+				return found
+			elseif type(result) ~= 'string' then
+				result = found
+			end
 		end
-		at = string.find(key, givenKey, at + 1, true)
 	end
 	return result or 'a hook of the client has replaced the name of the key'
 end
