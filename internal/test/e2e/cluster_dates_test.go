@@ -37,13 +37,14 @@ func primaryOf(t *testing.T, cluster *redistest.Cluster, key string) *redis.Clie
 	return primary
 }
 
-// awaitPause asks for a key until the guard is the reason of the refusal. The key must never be granted.
+// awaitPause asks for a key until the guard is the reason of the refusal. The key must never be granted. A withheld
+// attempt has stored its token too, and is rolled back in the background, so the next Locker can find the key held for a moment.
 func awaitPause(t *testing.T, l *redlock.Locker, key string, opts ...redlock.AcquireOption) {
 	t.Helper()
 	for begin := time.Now(); ; time.Sleep(20 * time.Millisecond) {
 		_, err := l.TryAcquire(t.Context(), key, ampleTTL, opts...)
-		require.ErrorIs(t, err, redlock.ErrNoQuorum, key)
-		if strings.Contains(err.Error(), "vote withheld") {
+		require.ErrorIs(t, err, redlock.ErrNotAcquired, key)
+		if errors.Is(err, redlock.ErrNoQuorum) && strings.Contains(err.Error(), "vote withheld") {
 			return
 		}
 		require.Less(t, time.Since(begin), soon, err)
