@@ -221,7 +221,12 @@ func (s *survey) await(limit time.Duration) {
 		}
 	}
 	for addr, q := range s.open {
-		silence := wire.NoAnswerWithin(time.Duration(clock.Rounded(c.Pulse.Now() - q.asked.Pulse)))
+		waited := c.Pulse.Now() - q.asked.Pulse
+		silence := wire.NoAnswerWithin(time.Duration(clock.Rounded(waited)))
+		if !c.Introduced() && s.answered == (pulse.Moment{}) && q.member.node.RoundTrip() == 0 {
+			// On a busy machine, the member may give up a moment after the survey, and its advice would come too late.
+			silence = handshake.AdviseOnTLS(handshake.LateError{After: waited}, q.member.settings.TLSConfig != nil, "+cluster")
+		}
 		s.reports[addr] = &report{member: q.member, err: cmp.Or(q.failure, silence)}
 	}
 }
