@@ -55,9 +55,15 @@ func IsSpan(s redis.ClusterSlot) bool {
 	return 0 <= s.Start && s.Start <= s.End && s.End < Slots && len(s.Nodes) > 0
 }
 
+// NoAddress is what servers tell for a peer whose address has led to a stranger, as after a restart without nodes.conf.
+const NoAddress = ":0"
+
 // reachable completes an address that the server at origin has told, as go-redis does. A server tells no host if its clients
 // should keep theirs, a loopback address if the whole Cluster runs on its machine, and port 0 if it speaks only TLS.
 func reachable(addr, origin string) string {
+	if addr == NoAddress {
+		return addr
+	}
 	host, port, _ := net.SplitHostPort(addr)
 	originHost, originPort, _ := net.SplitHostPort(origin)
 	if host == "" || isLoopbackIP(host) && !isLoopbackIP(originHost) && !strings.EqualFold(originHost, "localhost") {

@@ -45,6 +45,9 @@ func (d *detour) args() []any {
 	return wire.ReleaseArgs(d.cluster.Release, []wire.Release{d.cmd.Release})
 }
 
+// leadsBack reports whether a server has answered MOVED with its own address.
+func (d *detour) leadsBack() bool { return !d.to.IsAsk && d.to.Addr == d.from.addr }
+
 // Origin returns the call whose command this is.
 func (d *detour) Origin() *node.Call { return d.origin }
 
@@ -124,6 +127,8 @@ func (c *Cluster) follow(t *topology, d *detour, isCovered bool) (isDone bool) {
 		target = owner
 	case !d.to.IsAsk && !isCovered:
 		return false
+	case d.leadsBack() && d.redirections == 1: // the discovery has made the member dial again
+		target = d.from
 	case target != nil && target != d.from && target.Admits(): // also after MOVED, if the client's own map of slots is out of date
 		told, _ := target.known()
 		c.Dates.Voted(d.to.Slot, told.run)

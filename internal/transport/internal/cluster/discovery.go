@@ -38,6 +38,7 @@ func (c *Cluster) discover() {
 		c.noteFailure(err)
 		c.revokeUnlisted(s.given)
 	}
+	s.leaveWrongServers(t)
 	for _, m := range c.members {
 		if m.isOwner.Load() {
 			m.refuse(s.whyRefused(m, t, err))
@@ -53,12 +54,20 @@ func (c *Cluster) discover() {
 	c.introduce()
 }
 
-// hints returns how many calls are waiting, and the addresses to which they were redirected. No map may name these yet.
+// hints returns how many calls are waiting, and the addresses to which they were redirected. No map may name these yet. A
+// member that was redirected to its own address dials again, because the slot's owner is another server behind that address.
 func (c *Cluster) hints() (waiting int, addrs []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, call := range c.waiting {
-		if d, ok := call.Owner.(*detour); ok && d.from != nil && !slices.Contains(addrs, d.to.Addr) {
+		d, ok := call.Owner.(*detour)
+		if !ok || d.from == nil {
+			continue
+		}
+		if d.leadsBack() {
+			d.from.redial(d.from.node)
+		}
+		if !slices.Contains(addrs, d.to.Addr) {
 			addrs = append(addrs, d.to.Addr)
 		}
 	}
@@ -108,9 +117,13 @@ func (c *Cluster) publish(t, former *topology, s *survey) {
 	t.vouch(s.begin.Clock)
 	c.watchOwners()
 	for _, m := range changed {
-		if r := s.reports[m.addr]; m.node.Introduced() && (r == nil || !r.isOnSocket) { // its socket may lead to a server that is gone
+		if m.node.Introduced() && !s.reports[m.addr].isOnSocket() { // its socket may lead to a server that is gone
 			m.node.Redial()
 		}
+	}
+	isOwner := func(m *member) bool { return m.isOwner.Load() }
+	if !isNewRun && !c.Trusted && slices.ContainsFunc(changed, isOwner) {
+		c.Hooks.Flushed(false) // a primary has a new address, and may have been flushed while no socket of ours led to it
 	}
 }
 

@@ -15,8 +15,6 @@
 //  3. After ASK a call follows at once, and its slot loses its date. A server without slots gets no acquire.
 //
 // A primary that does not answer a discovery may have restarted unseen (docs/limits.md), but awaiting it would stop all other shards.
-// A Locker can also stray into another Cluster that has taken over a seed's address, once no other known server answers, or that
-// reuses a server after CLUSTER RESET SOFT. A password for each Cluster prevents that, and so do stable host names and hard resets.
 //
 // # Other promises
 //
@@ -36,7 +34,7 @@
 // # Reading order
 //
 // Follow a call through route.go, trust.go and detour.go. cluster.go has the goroutine of the discoveries, which ask in survey.go,
-// decide in slots.go and topology.go, and publish in discovery.go. member.go has the nodes' lives, and health.go says if they are up.
-// dates.go, promotions.go and rejoin.go gather further facts for the guard. The application's client is the subject of
-// client.go, names.go and inquiry.go.
+// decide in slots.go and topology.go, and publish in discovery.go. member.go has the nodes' lives, redial.go follows an address
+// to another server, and health.go says if the nodes are up. dates.go, promotions.go and rejoin.go gather further facts for the
+// guard. The application's client is the subject of client.go, names.go and inquiry.go.
 package cluster

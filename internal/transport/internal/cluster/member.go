@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -46,6 +47,7 @@ type member struct {
 
 	// These belong to Run.
 	spareUsedAt clock.Instant
+	redialedAt  clock.Instant
 	namedAt     clock.Instant // a map that was asked for then has named it as a primary
 	soughtAt    clock.Instant // when the failover was seen whose proof it was last asked for
 	loading     sighting
@@ -64,9 +66,14 @@ func (c *Cluster) memberAt(addr string) *member {
 	return m
 }
 
+var errNoAddress = errors.New(`the Cluster has lost its address: look for "noaddr" in CLUSTER NODES, and give its slots to a primary`)
+
 func (c *Cluster) newMember(addr string) *member {
 	m := &member{cluster: c, addr: addr, settings: c.Settings(addr), lane: newLane()}
 	m.key.Store(new(""))
+	if addr == wire.NoAddress {
+		m.settings.Dialer = func(context.Context, string, string) (net.Conn, error) { return nil, errNoAddress }
+	}
 	o := c.quietOptions()
 	o.Router, o.Hooks.Paid, o.Hooks.Sent = m, c.Hooks.Paid, c.Hooks.Sent
 	o.Hooks.Changed = func(error, time.Duration) { c.rouse() }

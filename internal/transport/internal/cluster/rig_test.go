@@ -40,6 +40,7 @@ type rig struct {
 	t     *testing.T
 	dice  *seeded.Dice
 	slept atomic.Int64 // for how long the process was frozen
+	looks atomic.Int32 // calls of Hooks.Flushed
 
 	// The site's lock guards these.
 	meetings []meeting
@@ -63,7 +64,7 @@ func withRig(t *testing.T, test func(t *testing.T, r *rig), prepare ...func(r *r
 			Options: node.Options{
 				Timeout: nodeTimeout, Clock: now, Pulse: pulse.New(now), Chance: dice.Split(), Closed: errClosed,
 				Scripts: []wire.Script{scripts.Acquire, scripts.Renew, scripts.Release}, Release: scripts.Release, Renew: scripts.Renew,
-				Hooks: node.Hooks{Met: r.met, Changed: ignore, Log: ignore, Introduced: func() {}, Down: func() {}},
+				Hooks: node.Hooks{Met: r.met, Changed: ignore, Log: ignore, Introduced: func() {}, Down: func() {}, Flushed: r.flushed},
 			},
 			Seeds: []string{r.b.addr},
 			Settings: func(addr string) *redis.Options {
@@ -111,6 +112,8 @@ func (r *rig) met(id wire.Identity, heard clock.Instant) (told bool, unfit error
 	}
 	return told, unfit
 }
+
+func (r *rig) flushed(bool) { r.looks.Add(1) }
 
 // told returns what the guard has heard last.
 func (r *rig) told() (m meeting) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,7 +48,9 @@ type server struct {
 	started                time.Time
 	primary                *server // nil unless it is a replica
 	stale                  *layout // what it believes in place of the truth; may be nil
-	exports                int
+	exports, dials         int
+	hasLostName            bool               // new connections to addr reach the next server that has it
+	misnames               map[*server]string // the addresses that its map has wrong
 	scripts                map[string]bool
 	conns                  []*conn
 
@@ -162,9 +163,15 @@ type conn struct {
 }
 
 func (s *site) dial(ctx context.Context, _, addr string) (_ net.Conn, err error) {
-	v := s.servers[slices.IndexFunc(s.servers, func(v *server) bool { return v.addr == addr })]
+	v := &server{isDown: true}
 	var delay time.Duration
-	s.with(func() { delay = v.dialDelay })
+	s.with(func() {
+		if i := slices.IndexFunc(s.servers, func(v *server) bool { return v.addr == addr && !v.hasLostName }); i >= 0 {
+			v = s.servers[i]
+		}
+		delay = v.dialDelay
+		v.dials++
+	})
 	select {
 	case <-time.After(delay):
 	case <-ctx.Done():
@@ -344,9 +351,10 @@ func (v *server) info(sections []string) wire.Value {
 }
 
 func (s *site) slots(v *server) wire.Value {
-	describe := func(v *server) wire.Value {
-		addr := netip.MustParseAddrPort(v.addr)
-		return list(text(addr.Addr().String()), number(int(addr.Port())), text(v.id))
+	describe := func(other *server) wire.Value {
+		host, digits, _ := net.SplitHostPort(cmp.Or(v.misnames[other], other.addr))
+		port, _ := strconv.Atoi(digits)
+		return list(text(host), number(port), text(other.id))
 	}
 	var spans []wire.Value
 	for i, owner := range cmp.Or(v.stale, &s.owners) {

@@ -28,6 +28,8 @@ type shard struct {
 	replicas []string         // their addresses
 }
 
+func nameOf(server redis.ClusterNode) string { return cmp.Or(server.ID, server.Addr) }
+
 // span is what a view says about some slots.
 type span struct {
 	slotdate.Range
@@ -45,7 +47,7 @@ func assignSlots(views []view, former []shard) (shards []shard) {
 	}
 	owners, addrs := make([]string, wire.Slots), make(map[string]string)
 	for _, s := range slices.SortedFunc(maps.Keys(scores), byScore) {
-		addrs[s.name] = s.addr
+		addrs[s.name] = betterAddress(views, s.addr, addrs[s.name])
 		for slot := s.First; slot <= s.Last; slot++ {
 			owners[slot] = s.name
 		}
@@ -67,6 +69,18 @@ func assignSlots(views []view, former []shard) (shards []shard) {
 	return shards
 }
 
+// betterAddress chooses between two addresses of one primary, of which the views favour the first. A server that returns at another
+// address with its old nodes.conf goes on announcing the former one. So the second wins if only it has answered as a primary, and
+// that server does not find itself in its own map.
+func betterAddress(views []view, favoured, other string) string {
+	hasAnswered := func(v view) bool { return v.mayClaim && v.addr == favoured }
+	isUnaware := func(v view) bool { return v.mayClaim && v.addr == other && len(rangesOf(v.slots, other)) == 0 }
+	if favoured != other && !slices.ContainsFunc(views, hasAnswered) && slices.ContainsFunc(views, isUnaware) {
+		return other
+	}
+	return favoured
+}
+
 // scoreSpans returns the weight of all that the views say, and the replicas of each primary.
 func scoreSpans(views []view, former []shard) (scores map[span]int, replicas map[string][]string) {
 	scores, replicas = make(map[span]int), make(map[string][]string)
@@ -78,7 +92,7 @@ func scoreSpans(views []view, former []shard) (scores map[span]int, replicas map
 	for _, v := range views {
 		for _, s := range v.slots {
 			owner := s.Nodes[0]
-			key := span{slotdate.Range{First: s.Start, Last: s.End}, cmp.Or(owner.ID, owner.Addr), owner.Addr}
+			key := span{slotdate.Range{First: s.Start, Last: s.End}, nameOf(owner), owner.Addr}
 			scores[key]++
 			if v.mayClaim && owner.Addr == v.addr {
 				scores[key] += len(views)

@@ -33,13 +33,16 @@ type report struct {
 	member      *member
 	sent, heard clock.Instant
 	hasAnswered bool
-	isOnSocket  bool // the member's own socket has brought it, and not the spare
+	via         *node.Node // the member's node or its spare; nil without an answer
 
 	info  string // the default sections of INFO, and commandstats
 	id    wire.Identity
 	slots []redis.ClusterSlot
 	err   error // why there is no map of this Cluster
 }
+
+// isOnSocket reports whether the member's own socket has brought the report, and not the spare. r may be nil.
+func (r *report) isOnSocket() bool { return r != nil && r.via == r.member.node }
 
 // isPrimary reports whether the server has answered as a primary that has its data. r may be nil.
 func (r *report) isPrimary() bool { return r != nil && r.err == nil && r.id.Role != wire.Replica }
@@ -168,7 +171,8 @@ func (s *survey) send(m *member, n *node.Node) {
 		r := &report{member: m, sent: sent, heard: s.cluster.Clock(), hasAnswered: err == nil, err: err}
 		if err == nil {
 			r.read(replies, s.given)
-			if r.isOnSocket = n == m.node; r.isOnSocket {
+			r.via = n
+			if r.isOnSocket() {
 				m.meet(&r.id, sent)
 			}
 		}
@@ -247,7 +251,7 @@ func (s *survey) take(r *report) {
 	}
 	delete(s.open, m.addr)
 	s.reports[m.addr] = r
-	if r.isOnSocket {
+	if r.isOnSocket() {
 		m.markJudged(termOf(&r.id))
 	}
 	if r.err == errLoading {

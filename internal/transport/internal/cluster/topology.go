@@ -53,6 +53,12 @@ func (s *shard) middle() int {
 	return (widest.First + widest.Last) / 2
 }
 
+// isReplacedIn reports whether a span names another primary at the shard's address.
+func (s *shard) isReplacedIn(span redis.ClusterSlot) bool {
+	owner := span.Nodes[0]
+	return owner.Addr == s.addr && nameOf(owner) != s.name
+}
+
 // topology is the result of one discovery. At least one of its primaries is up. Once it is published, it never changes, so
 // goroutines share it without a lock.
 type topology struct {
@@ -211,7 +217,7 @@ func (t *topology) working(slot int) *member {
 func (t *topology) agreesWith(slots []redis.ClusterSlot) bool {
 	for _, s := range slots {
 		for slot := s.Start; slot <= s.End; slot++ {
-			if t.memberOf(slot).addr != s.Nodes[0].Addr {
+			if p := t.primaries[t.owners[slot]]; p.addr != s.Nodes[0].Addr || p.isReplacedIn(s) {
 				return false
 			}
 		}
@@ -219,10 +225,13 @@ func (t *topology) agreesWith(slots []redis.ClusterSlot) bool {
 	return len(slots) > 0
 }
 
-// vouch notes that no primary had been replaced when a map was asked for, even if it was silent.
+// vouch notes that no primary had been replaced when a map was asked for, even if it was silent. A primary that is down
+// and has the run of another name is a successor that has not answered yet, perhaps at the address of the former primary.
 func (t *topology) vouch(asked clock.Instant) {
 	for _, p := range t.primaries {
-		p.member.namedAt = asked
+		if p.err == nil || strings.HasPrefix(p.run, wire.PrimaryRun(p.name, "")) {
+			p.member.namedAt = asked
+		}
 	}
 }
 

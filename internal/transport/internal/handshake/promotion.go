@@ -13,11 +13,7 @@ import (
 
 // A replica that has been promoted may lack keys, although its uptime is long. This file finds out whether a node's server was
 // promoted, and record.go when.
-//
-// Three rare promotions stay hidden from a new Locker, which can then take a lost key at once. The new primary has had no replica
-// for repl-backlog-ttl, and the TTL is longer. Or a replica that began to connect before the promotion is held up for seconds, and
-// so makes it look older. Or the server was promoted before it had ever synchronized, and then got a backup by redis-cli --rdb.
-// Its first replica has the same effect in a Cluster, or if INFO commandstats is refused or was reset.
+// A few rare promotions stay hidden from a new Locker (docs/limits.md).
 
 // Promotion is a server's change from a replica to a primary.
 type Promotion struct {
