@@ -70,6 +70,7 @@ type Identity struct {
 	former   string        // the codes of the latest runs before this one
 	drawn    clock.Instant // when the server got its code: by a recorded promotion, or else by its start
 	hasGrown bool          // it is a Cluster that has all the primaries of its former run
+	base     int32         // the latest run that may lack keys of the run before it
 	loading  bool
 	early    time.Duration // see wire.Identity
 	earliest clock.Instant // the earliest instant at which it can have started
@@ -85,6 +86,9 @@ func (n *Identity) RunID() string { return n.runID }
 // HasChanged reports whether the node has restarted or may have failed over, as opposed to being new.
 func (n *Identity) HasChanged() bool { return n.Runs > 1 || n.promoted != (clock.Instant{}) }
 
+// HasOnlyGrownSince reports whether the node is a Cluster that has at most gained shards since that run, which loses no key.
+func (n *Identity) HasOnlyGrownSince(run int32) bool { return run >= n.base }
+
 // told returns the identity after a reply to INFO that was asked for at sent. The former run is
 // known to have lived at heard.
 func (n Identity) told(s wire.Identity, heard, sent, now clock.Instant) Identity {
@@ -92,10 +96,13 @@ func (n Identity) told(s wire.Identity, heard, sent, now clock.Instant) Identity
 		s.Promoted = clock.Earlier(s.Promoted, now)
 	}
 	if s.RunID != "" && s.RunID != n.runID {
-		hasGrown := wire.KeepsPrimaries(n.runID, s.RunID)
+		hasGrown, base := wire.KeepsPrimaries(n.runID, s.RunID), n.base
+		if !hasGrown || s.Mode != wire.ClusterMode { // if a client spreads keys over plain servers, none moves to the new server
+			base = n.Runs + 1
+		}
 		n = Identity{Runs: n.Runs + 1, twin: n.twin, former: n.allCodes(), runID: s.RunID, loading: s.Loading, early: s.Early, met: now}
 		n.earliest, n.Started = sent.Add(-s.AtMost), now.Add(-s.AtLeast)
-		n.Booted, n.hasGrown = n.Started, hasGrown
+		n.Booted, n.hasGrown, n.base = n.Started, hasGrown, base
 		if n.Replaced = n.Runs > 1 && (s.Change.IsReplaced || !heard.Over(n.Started)); n.Replaced {
 			n.Started = now
 		}

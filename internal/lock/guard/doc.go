@@ -12,7 +12,4 @@
 // The rules are the pure functions of age.go. A Cluster also has a vote on the slots that have lost no keys
 // (cluster.go), and a flush pauses a node for a moment (flush.go). [Guard] keeps what the rules need, and is safe for
 // concurrent use. The package does no I/O and reads no clock.
-//
-// A machine that crashes and is back within one node timeout closes no socket, so a vote from before the crash can still count.
-// In an overloaded or paused client, a reboot of 2 s can be quick enough.
 package guard

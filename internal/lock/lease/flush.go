@@ -1,12 +1,13 @@
 package lease
 
 import (
+	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -18,12 +19,41 @@ const (
 	sampleSize     = 64
 	lookSize       = 1024 // leases whose questions are sent together
 	firstLookPause = 10 * time.Millisecond
+	lastLookPause  = 500 * time.Millisecond
 )
 
 // flushes is what a Table has heard from one node. One look serves all notices that came before it began.
 type flushes struct {
 	unserved atomic.Pointer[clock.Instant] // the first notice since the latest look began, or nil
 	looking  chan struct{}                 // is a lock with room for one
+}
+
+// unsettled is the leases whose look has lacked answers. One goroutine repeats it for all of them.
+type unsettled struct {
+	mu         sync.Mutex
+	leases     map[*Lease]bool
+	isRepeated bool
+}
+
+// add reports whether the caller must repeat the look, because no goroutine is doing that.
+func (u *unsettled) add(leases []*Lease) (mustRepeat bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, l := range leases {
+		u.leases[l] = true
+	}
+	mustRepeat = len(leases) > 0 && !u.isRepeated
+	u.isRepeated = u.isRepeated || mustRepeat
+	return mustRepeat
+}
+
+// take empties the set. If it returns no lease, the caller must stop repeating.
+func (u *unsettled) take() []*Lease {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	leases := slices.Collect(maps.Keys(u.leases))
+	u.leases, u.isRepeated = make(map[*Lease]bool), len(leases) > 0
+	return leases
 }
 
 // Look makes the leases look for their tokens, because n may have been flushed. It works in the background.
@@ -44,11 +74,19 @@ func (t *Table) Look(n *nodeset.Node) {
 	})
 }
 
-// lookAgain repeats a look that has lacked answers, because a slow flush leaves its node down for a moment.
-func (t *Table) lookAgain(leases []*Lease) {
-	limit := t.nodes.Now().Add(guard.Grace)
-	for pause := firstLookPause; len(leases) > 0 && !limit.Over(t.nodes.Now()) && t.sleep(pause); pause += pause / 2 {
-		leases = t.look(leases)
+// lookAgain looks for these leases until each is settled or has ended, or leaves them to the goroutine that is doing so. It begins
+// quickly, because a slow flush leaves its node down for a moment. It never gives up, because a flush may come early in a long
+// outage, and the key is free when that ends.
+func (t *Table) lookAgain(doubtful []*Lease) {
+	if mustRepeat := t.unsettled.add(doubtful); !mustRepeat {
+		return
+	}
+	for pause := firstLookPause; t.sleep(pause); pause = min(2*pause, lastLookPause) {
+		leases := t.unsettled.take()
+		if len(leases) == 0 {
+			return
+		}
+		t.unsettled.add(t.look(leases))
 	}
 }
 
@@ -92,9 +130,12 @@ func (t *Table) sample() (sample []*Lease) {
 func (t *Table) look(leases []*Lease) (doubtful []*Lease) {
 	for chunk := range slices.Chunk(leases, lookSize) {
 		chunk = slices.DeleteFunc(chunk, func(l *Lease) bool { return l.Err() != nil })
-		start, open, settled := t.nodes.Now(), len(chunk), make([]bool, len(chunk))
+		open, settled, runs := len(chunk), make([]bool, len(chunk)), make([]askedRuns, len(chunk))
+		for i, l := range chunk {
+			runs[i] = l.runsToAsk()
+		}
 		t.inspect(chunk, func(i int, readings []wire.Reading) (enough bool) {
-			if !settled[i] && chunk[i].endIfGone(readings, start) {
+			if !settled[i] && chunk[i].endIfGone(readings, runs[i]) {
 				settled[i] = true
 				open--
 			}
@@ -114,14 +155,15 @@ func (t *Table) inspect(leases []*Lease, heed func(i int, readings []wire.Readin
 	t.nodes.InspectEach(len(leases), func(i int) (key, token string) { return leases[i].storedKey(0), leases[i].Token() }, heed)
 }
 
-// endIfGone ends the lease if a quorum lacks its token, by readings that were asked for at start. It returns false if that
-// depends on a node that has not answered. A node that has restarted does not count, because the token is restored there.
-func (l *Lease) endIfGone(readings []wire.Reading, start clock.Instant) (isSettled bool) {
+// endIfGone ends the lease if a quorum lacks its token. It returns false if that depends on a node that has not answered, or
+// whose reading may have come before a restore.
+func (l *Lease) endIfGone(readings []wire.Reading, asked askedRuns) (isSettled bool) {
 	var lacking, silent int
 	for i, r := range readings {
-		if !r.Answered {
+		switch isMissing := l.isMissingIn(r); {
+		case !r.Answered, isMissing && l.mayPrecedeRestore(i, asked):
 			silent++
-		} else if l.isMissingIn(r) && !l.mayBeRestored(i, start) {
+		case isMissing:
 			lacking++
 		}
 	}

@@ -106,7 +106,7 @@ func TestAVerifiedKeyThatFallsShortCountsForItsTTLLessTheDrift(t *testing.T) {
 	InWorld(t, 1, func(t *testing.T, w *World) {
 		l, now := leaseOnHandSetClock(w.Open(), time.Minute)
 		keptFor := func(left time.Duration) time.Duration {
-			return l.keptFor([]wire.Reading{{Token: l.Token(), Left: left}}, *now, valid, 0)
+			return l.keptFor([]wire.Reading{{Token: l.Token(), Left: left}}, l.runsToAsk(), *now, valid, 0)
 		}
 		drift := l.table.cfg.Drift
 		enough := drift.TTLFor(valid) - drift.Constant()
@@ -132,13 +132,17 @@ func TestTheWallClockMayJumpAheadByATenthOfASecond(t *testing.T) {
 }
 
 // The restore may have been answered after the question.
-func TestAKeyThatIsMissingWithinTheGraceIsNoSignOfALoss(t *testing.T) {
+func TestAMissingKeyIsALossOnlyIfNoRestoreWasDueAtTheQuestion(t *testing.T) {
 	InWorld(t, 1, func(t *testing.T, w *World) {
 		l, now := leaseOnNewRun(w, 0)
+		beforeRestart, beforeRestore := askedRuns{1}, l.runsToAsk()
 		l.on[0].run = 2
-		missing := []wire.Reading{{}}
-		require.Equal(t, time.Minute, l.keptFor(missing, now.Add(2*time.Second-time.Millisecond), time.Minute, 0))
-		require.Zero(t, l.keptFor(missing, now.Add(2*time.Second), time.Minute, 0))
+		missing := []wire.Reading{{Answered: true}}
+		for _, asked := range []askedRuns{beforeRestart, beforeRestore} {
+			require.Equal(t, time.Minute, l.keptFor(missing, asked, now.Add(time.Hour), time.Minute, 0))
+			require.False(t, l.endIfGone(missing, asked))
+		}
+		require.Zero(t, l.keptFor(missing, l.runsToAsk(), *now, time.Minute, 0))
 	})
 }
 

@@ -71,8 +71,9 @@ type Table struct {
 	// allocates.
 	acquisitions, deletions sync.Pool
 
-	flushes []flushes     // by node
-	notices atomic.Uint32 // how often any node may have been flushed
+	flushes   []flushes     // by node
+	notices   atomic.Uint32 // how often any node may have been flushed
+	unsettled unsettled
 
 	kept         atomic.Int32 // how many leases in the table are released, but within MinHold
 	hasCopies    atomic.Bool  // set for good once handles may share a token; a release then ends the other handles too
@@ -98,6 +99,7 @@ func NewTable(nodes *nodeset.Set, cfg Config) *Table {
 			func(l *Lease) { go l.autoRenew() }),
 		leases: make(map[string]*Lease), copies: make(map[entry][]*Lease), flushes: make([]flushes, nodes.Len()),
 	}
+	t.unsettled.leases = make(map[*Lease]bool)
 	for i := range t.flushes {
 		t.flushes[i].looking = make(chan struct{}, 1)
 	}

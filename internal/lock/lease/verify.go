@@ -8,7 +8,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -137,11 +136,12 @@ func (l *Lease) verify(key string, lost time.Duration) (answers int, settled boo
 	if ended {
 		return l.nodes.Len(), true
 	}
+	asked := l.runsToAsk()
 	readings, err := l.nodes.InspectAs(l.nodes.Context(), key, l.Token())
 	if err != nil { // the nodes have been shut down
 		return l.nodes.Len(), true
 	}
-	until := start.Add(l.keptFor(readings.ByNode, start, believed.Left(start), lost))
+	until := start.Add(l.keptFor(readings.ByNode, asked, start, believed.Left(start), lost))
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -168,7 +168,7 @@ func (l *Lease) verify(key string, lost time.Duration) (answers int, settled boo
 
 // keptFor returns for how long a quorum keeps the token, counted from start. valid is the validity that the lease
 // believes it has, and is the upper limit. A node that cannot tell is assumed to keep the token for valid minus lost.
-func (l *Lease) keptFor(readings []wire.Reading, start clock.Instant, valid, lost time.Duration) time.Duration {
+func (l *Lease) keptFor(readings []wire.Reading, asked askedRuns, start clock.Instant, valid, lost time.Duration) time.Duration {
 	drift := l.table.cfg.Drift
 	enough := drift.TTLFor(valid) - drift.Constant() - l.nodes.Now().Since(start)
 	trusted := make([]time.Duration, len(readings))
@@ -177,7 +177,7 @@ func (l *Lease) keptFor(readings []wire.Reading, start clock.Instant, valid, los
 		switch {
 		case r.Token == l.Token() && lastsLongEnough:
 			trusted[i] = valid
-		case r.Err != nil || l.mayBeRestored(i, start):
+		case r.Err != nil || l.mayPrecedeRestore(i, asked):
 			trusted[i] = valid - lost
 		case r.Token == l.Token():
 			trusted[i] = r.Left - drift.Margin(r.Left)
@@ -187,9 +187,26 @@ func (l *Lease) keptFor(readings []wire.Reading, start clock.Instant, valid, los
 	return trusted[len(trusted)-l.nodes.Quorum]
 }
 
-// mayBeRestored reports whether node i has restarted, and may not have had the token restored yet when it was asked at start.
-func (l *Lease) mayBeRestored(i int, start clock.Instant) bool {
+// askedRuns has the run of each node just before a question about a lease, or restoreDue.
+type askedRuns []int32
+
+const restoreDue = -1
+
+func (l *Lease) runsToAsk() askedRuns {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.forgot(i) || l.nodes.Guard.StartedSince(i, start.Add(-guard.Grace))
+	asked := make(askedRuns, len(l.on))
+	for i := range asked {
+		asked[i] = l.nodes.Guard.Identity(i).Runs
+		if l.forgot(i) {
+			asked[i] = restoreDue
+		}
+	}
+	return asked
+}
+
+// mayPrecedeRestore reports whether node i may have read the key between a restart and the restore. The present state of the lease
+// cannot tell: the node finds the key missing, and the restore is answered while other nodes are still being waited for.
+func (l *Lease) mayPrecedeRestore(i int, asked askedRuns) bool {
+	return asked[i] != l.nodes.Guard.Identity(i).Runs
 }

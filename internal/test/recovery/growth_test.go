@@ -1,0 +1,40 @@
+package recovery
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
+)
+
+// The holder has no connection to the new shard yet, so nothing tells it of the flush.
+func TestAKeyThatHasMovedToANewShardIsLostOnlyIfThatWasFlushed(t *testing.T) {
+	for name, next := range map[string]func(t *testing.T, k *redlock.Lock) error{
+		"Release": func(t *testing.T, k *redlock.Lock) error { return k.Release(t.Context()) },
+		"Renew":   func(t *testing.T, k *redlock.Lock) error { return k.Renew(t.Context(), time.Hour) },
+		"no call": func(_ *testing.T, k *redlock.Lock) error {
+			time.Sleep(30 * time.Second)
+			return k.Err()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, want := range []error{nil, redlock.ErrLost} {
+				world.Run(t, 0, func(t *testing.T, w *world.World) {
+					s := newSite(w, cluster, 3)
+					l, _ := setUp{kind: cluster, byURL: true}.open(s)
+					k := w.Hold(l, keyIn(0, "job"), time.Hour)
+					time.Sleep(time.Second)
+					added := s.addShard()
+					s.move(0, added, 0)
+					if want != nil {
+						added.primary.Server().FlushAll()
+					}
+					require.ErrorIs(t, next(t, k), want)
+				})
+			}
+		})
+	}
+}
