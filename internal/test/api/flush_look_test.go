@@ -60,7 +60,8 @@ func TestAFlushJustAfterARestoreEndsTheLock(t *testing.T) {
 func TestAWaiterFindsThatAKeyWasDeletedJustAfterARestore(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		l := w.Open(redlock.WithRestartGuard(redlock.GuardBrief))
-		k := w.Hold(l, "orders", time.Hour)
+		k, err := l.Acquire(t.Context(), "orders", time.Hour) // unlike TryAcquire, it keeps its place in the line
+		require.NoError(t, err)
 		time.Sleep(time.Minute)
 		waiter := w.StartWaiting(l, "orders")
 		w.Nodes[0].RestartEmpty()
@@ -73,8 +74,8 @@ func TestAWaiterFindsThatAKeyWasDeletedJustAfterARestore(t *testing.T) {
 	})
 }
 
-// The first restores are refused, so the look finds the key missing on two nodes. The second of these answers only after both
-// have had the key restored.
+// The first restores are refused, so the look finds the key missing on the restarted node. The other nodes answer only after
+// the restore, and one of them lacks the key.
 func TestAReadingFromBeforeARestoreEndsNoLock(t *testing.T) {
 	runTracked(t, 3, func(t *testing.T, w *world.World) {
 		k := w.Hold(w.Open(), "orders", time.Hour)
@@ -85,12 +86,15 @@ func TestAReadingFromBeforeARestoreEndsNoLock(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		lacking.Server().Del("orders")
 		lacking.Mute()
-		w.Nodes[2].Cut()
+		w.Nodes[2].Mute()
+		restarted.Cut()
 		time.Sleep(5 * time.Millisecond)
 		restarted.Fail(nil)
 		time.Sleep(110 * time.Millisecond)
 		require.Equal(t, k.Token(), restarted.Value("orders"))
 		lacking.Resume()
+		time.Sleep(time.Millisecond)
+		w.Nodes[2].Resume()
 		time.Sleep(time.Second)
 		require.NoError(t, k.Err())
 	})
