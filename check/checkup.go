@@ -110,7 +110,7 @@ func examine(ctx context.Context, n Node, s *Settings) facts {
 	if set, ok := n.(sentinelSet); ok {
 		trying.Go(func() { trials = set.TrySentinels(ctx) })
 	}
-	for _, step := range []func() error{c.meet, c.describe, c.readClocks, c.tryKey, c.tryRecord, c.tryReplay, c.connect} {
+	for _, step := range []func() error{c.meet, c.describe, c.readClocks, c.tryKey, c.tryRecord, c.tryAsking, c.tryReplay, c.connect} {
 		if c.Err = step(); c.Err != nil {
 			break
 		}
@@ -203,6 +203,17 @@ func (c *checkup) tryRecord() error {
 	record, list := c.ask("get", c.settings.Prefix+wire.FailoverKey), c.ask("client", "list", "type", "slave")
 	c.record, c.replicaList = record.Err, list.Err
 	return cmp.Or(record.lost(), list.lost())
+}
+
+// tryAsking tries the command with which a Locker follows a key whose slot is moving. It does so in a script, because ASKING on the
+// connection would apply to the next command there, which may belong to a lock.
+func (c *checkup) tryAsking() error {
+	if !c.isWholeCluster() {
+		return nil
+	}
+	a := c.ask("eval", "return redis.call('asking')", 0)
+	c.asking = a.Err
+	return a.lost()
 }
 
 // readClocks asks for the time of day a few times in turn, but fewer times on slow nodes.

@@ -48,6 +48,7 @@ type facts struct {
 	fence, permit, waiters         error // the same for reading the fence, a permit and the waiting list of the probe key
 	getReservation, setReservation error // the same for the key that would reserve it for a waiter
 	time                           error // the same for TIME
+	asking                         error // the same for ASKING, in a Cluster
 	record, replicaList            error // the same for reading the record of a failover, and for CLIENT LIST
 	set, renewal, release          error // of the probe key
 	reader, turns                  error // of a reader's commands, and of those that tell it of a waiting writer

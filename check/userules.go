@@ -86,10 +86,10 @@ func barred(command string, err error) string {
 	return "the node's user may not run " + command
 }
 
-// noPermissionBeside is about the keys of fences and permits, and about what waiters need to take turns.
+// noPermissionBeside is about the keys of fences and permits, about what waiters need to take turns, and about moving slots.
 func (s *survey) noPermissionBeside(f *facts) remark {
 	pattern := "~{" + s.Prefix + "*"
-	var turns string
+	var missing string
 	switch {
 	case f.sameAnswer() != "":
 		return remark{}
@@ -99,15 +99,18 @@ func (s *survey) noPermissionBeside(f *facts) remark {
 	case denialIn(f.set) != allowed:
 		return remark{}
 	case denialIn(f.waiters) == keyDenied:
-		turns = fmt.Sprintf("the node's user may not use {key}%s, the waiting lists: "+
+		missing = fmt.Sprintf("the node's user may not use {key}%s, the waiting lists: "+
 			"waiting callers are not woken and retry; allow keys like %s", wire.ListSuffix, pattern)
 	default:
-		turns = together(s.noReservations(f), f.noArrivalTimes())
+		missing = together(s.noReservations(f), f.noArrivalTimes())
 	}
-	if turns == "" { // only for information, because most users have neither permits nor fences
+	if wire.DeniesCommand(f.asking) && !strings.Contains(replyText(f.asking), "'eval'") { // without EVAL, ASKING was not tried
+		missing = together(wire.ErrNoAsking.Error(), missing)
+	}
+	if missing == "" { // only for information, because most users have neither permits nor fences
 		return info("%s", f.noPermitsOrFences(pattern))
 	}
-	return warning("%s", together(turns, f.noPermitsOrFences(pattern)))
+	return warning("%s", together(missing, f.noPermitsOrFences(pattern)))
 }
 
 // together joins the texts that are not empty.

@@ -57,6 +57,9 @@ const deniesDatabase = "NOPERM No permissions to access database"
 // DeniesDatabase reports whether err says that the user may not use the database.
 func DeniesDatabase(err error) bool { return answers(err, strings.ToLower(deniesDatabase)) }
 
+// ErrNoAsking means that the user of a Cluster may not follow the redirection ASK.
+var ErrNoAsking = errors.New("locks fail while their slot moves, because the user may not run ASKING: add +asking to its rights")
+
 const lacking = "the node lacks a command that locks need, or has renamed it"
 
 // MakeRoom returns the advice for a node that is full or nearly full.

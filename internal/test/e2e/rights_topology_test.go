@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"log/slog"
 	"os"
 	"regexp"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -98,6 +100,38 @@ func TestClusterWorksForTheDocumentedUser(t *testing.T) {
 			require.ErrorContains(t, err, "add +cluster|slots")
 		})
 	}
+}
+
+// Redis 6.2 counts ASKING among the commands of the keyspace, so a user can lack it there and have it on later versions.
+func TestClusterNamesTheRightThatAUserLacksForAMovingSlot(t *testing.T) {
+	t.Parallel()
+	cluster := redistest.ClusterForTest(t)
+	rules := documentedRules(t, redistest.LockUser)
+	createUser(t, cluster.Servers(), "allowed", rules+" +asking")
+	createUser(t, cluster.Servers(), "denied", rules+" -asking")
+	allowed := openURLs(t, []string{withLogin(cluster.URL(), "allowed:secret")}, patient)
+	denied := openURLs(t, []string{withLogin(cluster.URL(), "denied:secret")}, patient)
+	for l, lacksRight := range map[*redlock.Locker]bool{allowed: false, denied: true} {
+		report, err := l.Check(t.Context())
+		require.NoError(t, err)
+		assert.Equal(t, lacksRight, strings.Contains(fmt.Sprint(report.Findings), "+asking"), report.Findings)
+	}
+
+	key := cluster.KeyOn(0, "job")
+	k := take(t, denied, key)
+	cluster.MoveSlot(key, 1, func(step string) {
+		if step != "moved "+key {
+			return
+		}
+		requireHeld(t, allowed, key)
+		_, acquiring := denied.TryAcquire(t.Context(), "{"+key+"}other", ampleTTL)
+		for _, err := range []error{acquiring, k.Renew(t.Context(), ampleTTL)} {
+			assert.ErrorIs(t, err, redlock.ErrNoQuorum)
+			assert.ErrorContains(t, err, "+asking")
+		}
+	})
+	require.NoError(t, k.Renew(t.Context(), ampleTTL), "the right is needed only while the slot moves")
+	require.NoError(t, k.Release(t.Context()))
 }
 
 func TestClusterGivesEveryKindOfLockToTheUserOfItsSection(t *testing.T) {

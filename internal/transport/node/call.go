@@ -22,7 +22,7 @@ const (
 // AnyKey is the Key of a call that keeps its order with all others.
 const AnyKey = ""
 
-// Call is one command for one node. Its exported fields are set once, before it is submitted.
+// Call is one command for one node. Its exported fields, except NoAsking, are set before it is submitted.
 type Call struct {
 	Owner   Owner
 	Key     string        // of the lock, whichever permit or side key the command is about; or AnyKey
@@ -34,6 +34,7 @@ type Call struct {
 
 	Restores bool // it is one of many that store the tokens again after a restart; see [Node.TimeToRestore]
 	Asks     bool // it follows a Cluster's redirection ASK, so ASKING precedes its command
+	NoAsking bool // the server has denied the latest ASKING to our user; the member sets it before it passes on the reply
 	isDebt   bool
 	isFirst  bool // it overtakes all queued calls
 	isLocal  bool // it is about this server, so a Router does not get its answer

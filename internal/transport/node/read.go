@@ -96,6 +96,7 @@ func (c *conn) hear(b *batch, v wire.Value) (last bool) {
 	requests := b.requests[b.answered:][:1+b.requests[b.answered].shared]
 	if requests[0].asking { // if ASKING has failed, the command is redirected again
 		requests[0].asking = false
+		requests[0].call.NoAsking = wire.DeniesCommand(v.Err())
 		return false
 	}
 	b.answered += len(requests)

@@ -95,7 +95,7 @@ func (m *member) Redirect(call *node.Call, cmd wire.Command, reply wire.Value) {
 	d.redirections++
 	switch {
 	case !ok || d.redirections > maxRedirections:
-		d.Reject(m.blame(errDisagreement(reply.Text)))
+		d.Reject(m.blame(d.whyUnserved(reply.Text)))
 		return
 	case to.IsAsk && d.Class == node.Acquire && !m.Admits(): // a server that has restarted lacks every key
 		d.Reject(m.blame(node.Broken(errUnknownTerm)))
@@ -109,7 +109,11 @@ func (m *member) Redirect(call *node.Call, cmd wire.Command, reply wire.Value) {
 	}
 }
 
-func errDisagreement(reply string) error {
+// whyUnserved returns the error for a command that no server takes. reply is the last redirection.
+func (d *detour) whyUnserved(reply string) error {
+	if d.NoAsking {
+		return wire.ErrNoAsking
+	}
 	return fmt.Errorf("the servers disagree about who owns the slot, as they may during a failover (%.100q); "+
 		"if that lasts, compare their CLUSTER NODES", reply)
 }
@@ -135,7 +139,7 @@ func (c *Cluster) follow(t *topology, d *detour, isCovered bool) (isDone bool) {
 	case !isCovered && (target == nil || d.Class == node.Acquire):
 		return false
 	case !d.to.IsAsk:
-		d.Reject(d.from.blame(errDisagreement(fmt.Sprintf("MOVED %d %s", d.to.Slot, d.to.Addr))))
+		d.Reject(d.from.blame(d.whyUnserved(fmt.Sprintf("MOVED %d %s", d.to.Slot, d.to.Addr))))
 		return true
 	case d.Class == node.Acquire: // the guard would not notice if that server restarted
 		d.Reject(errImporting)
