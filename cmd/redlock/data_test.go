@@ -59,12 +59,32 @@ func TestForceSparesWhatMayBeDataAndItsValueFreesIt(t *testing.T) {
 				assert.Equal(t, test.ttl == 0, servers[0].TTL(test.key) == 0)
 
 				got := i.run(t, "release", test.key, "--token", test.value, "--node-timeout", "5s")
-				if test.value == token && nodes == 1 && got.status == cli.ExitNo {
-					require.Positive(t, servers[0].TTL(test.key), "a Resume that has reached the node has given it an expiry")
-					return
-				}
 				assert.Zero(t, got.status, got.err)
 				unlocked(t, test.key, servers)
+			})
+		}
+	}
+}
+
+// A renewal would give the value an expiry, and it would then pass for the remains of a lock that was lost.
+func TestOurTokenFreesItsOnlyCopyWithoutAnExpiryWhateverTheOtherNodesDo(t *testing.T) {
+	for _, name := range []string{"job", wire.PermitName("job", 2)} {
+		for _, others := range []string{"free", "held by a rival", "one is down"} {
+			t.Run(name+" "+others, func(t *testing.T) {
+				servers, i := embedded(t, 3)
+				put(t, name, token, 0, servers[0])
+				switch others {
+				case "held by a rival":
+					put(t, name, "rival"+tokenEnd, time.Hour, servers[1:]...)
+				case "one is down":
+					servers[2].Close()
+				}
+				require.Equal(t, cli.ExitNo, i.patiently(t, "release job --force --yes").status)
+
+				got := i.patiently(t, "release job --token "+token)
+				assert.Zero(t, got.status, got.err)
+				assert.False(t, servers[0].Exists(name))
+				assert.Equal(t, others == "held by a rival", servers[1].Exists(name))
 			})
 		}
 	}
@@ -75,6 +95,14 @@ func TestAValueThatNoArgumentCanHoldIsNotSentToTheTokenFlag(t *testing.T) {
 		servers, i := embedded(t, 1)
 		put(t, "job", value, time.Hour, servers...)
 		assert.Contains(t, i.patiently(t, "release job --force --yes").err, cure)
+	}
+}
+
+func TestAdviceToDeleteAValueNamesTheKeyAsTheNodeStoresIt(t *testing.T) {
+	for _, name := range []string{"app:job", wire.PermitName("app:job", 2)} {
+		servers, i := embedded(t, 1)
+		put(t, name, "\xff", 0, servers...)
+		assert.Contains(t, i.patiently(t, "release job --force --yes --prefix app:").err, name)
 	}
 }
 

@@ -96,7 +96,7 @@ func (r *release) execute(ctx context.Context, s cli.Settings, l *redlock.Locker
 	if holders == nil {
 		return r.nothing(found[0].state)
 	}
-	if err := r.refuseData(found); err != nil {
+	if err := r.refuseData(s, found); err != nil {
 		return err
 	}
 	if err := r.confirm(ctx, found); err != nil {
@@ -106,11 +106,9 @@ func (r *release) execute(ctx context.Context, s cli.Settings, l *redlock.Locker
 }
 
 // releaseToken releases r.token if it holds the lock. A value that may be data is released even on a minority of the nodes,
-// because --force refuses it. A foreign value is looked for first, since a Resume that fails may still give it an expiry. Our
-// own token is looked for last, because the look waits for a node that is silent.
+// because --force refuses it. Such a value is looked for first, since a Resume that fails may still give it an expiry.
 func (r *release) releaseToken(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
-	isOurs := nodeset.IsToken(r.token)
-	if !isOurs {
+	if !nodeset.IsToken(r.token) || !wire.IsReader(r.token) && r.lacksQuorum(ctx, s, l) {
 		if data := r.findAsData(ctx, s, l); data != nil {
 			return r.releaseConfirmed(ctx, l, data)
 		}
@@ -123,14 +121,20 @@ func (r *release) releaseToken(ctx context.Context, s cli.Settings, l *redlock.L
 	switch {
 	case err == nil:
 		err = lock.Release(ctx)
-	case errors.Is(err, redlock.ErrLost) && isOurs:
-		if data := r.findAsData(ctx, s, l); data != nil {
-			return r.releaseConfirmed(ctx, l, data)
-		}
 	case errors.Is(err, redlock.ErrLost) && strings.HasSuffix(r.token, cli.Ellipsis):
 		return cli.Exit(cli.ExitNo, errors.New("this token seems to be shortened; redlock status --json shows all of it"))
 	}
 	return r.report(holding{token: r.token}, err)
+}
+
+// lacksQuorum reports whether a quorum of the nodes has answered, but the key does not have r.token on a quorum. Unlike findAsData,
+// it does not wait for a silent node if the others have the token.
+func (r *release) lacksQuorum(ctx context.Context, s cli.Settings, l *redlock.Locker) bool {
+	nodes := seam.LayersOf(l).Nodes
+	holds := func(all []nodeset.Readings, _ int) bool { return all[0].OnQuorum(nodes.Quorum).Token == r.token }
+	nodes.AwaitQuorumContact(ctx)
+	all, err := nodes.Inspect(ctx, []string{s.Prefix + r.key}, s.Timeout(), holds)
+	return err == nil && all[0].Answered() >= nodes.Quorum && !holds(all, 0)
 }
 
 // findAsData returns where r.token is stored, if it may be data on any node, and otherwise nil.
@@ -145,12 +149,13 @@ func (r *release) findAsData(ctx context.Context, s cli.Settings, l *redlock.Loc
 }
 
 // refuseData returns an error if the value of any permit on any node may be data.
-func (r *release) refuseData(found permits) error {
+func (r *release) refuseData(s cli.Settings, found permits) error {
 	for _, v := range found {
 		if data := v.dataNodes(); len(data) > 0 {
 			cure := "give --token with the value that redlock status --json shows"
 			if value := data[0].Token; value == "" || !utf8.ValidString(value) || strings.Contains(value, "\x00") {
-				cure = "delete its key with redis-cli DEL, because --token cannot take this value"
+				stored := wire.PermitName(s.Prefix+r.key, v.permit)
+				cure = fmt.Sprintf("delete %q with redis-cli DEL, because --token cannot take this value", stored)
 			}
 			return cli.Exit(cli.ExitNo, fmt.Errorf("nothing was released: the value of %q on %s may be data, because %s; "+
 				"to free a lock there, %s", r.key, data[0].Node, cli.WhyData(r.key, data[0]), cure))
