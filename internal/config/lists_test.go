@@ -1,6 +1,8 @@
 package config
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -80,5 +82,20 @@ func TestAnElementThatTheLibraryWouldTakeForAnotherHostIsRefused(t *testing.T) {
 		_, err := Split("a:1," + node)
 		require.ErrorContains(t, err, "number 2", node)
 		assert.NotContains(t, err.Error(), "hunter")
+	}
+}
+
+func TestRefusalOfANodeSaysThatItIsOneLineWithoutVariables(t *testing.T) {
+	for _, node := range []string{"${HOST}:6379", "a:$PORT", "redis://${HOST}:6379", "host: a\n  port: 6379"} {
+		file := filepath.Join(t.TempDir(), "redlock.yaml")
+		require.NoError(t, os.WriteFile(file, []byte("nodes:\n- "+node), 0o600))
+		s, err := Load(Sources{Places: []string{file}, Getenv: func(string) string { return "" }, Warn: func(string) {}})
+		if err == nil {
+			_, err = ClientOptions(s)
+		}
+		if assert.Error(t, err, node) {
+			assert.Regexp(t, "one line.*variables", err.Error(), node)
+			assert.NotContains(t, err.Error(), "name: value", node)
+		}
 	}
 }

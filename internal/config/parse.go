@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/redlock-go/redlock/internal/config/textfile"
+	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
 // fields maps the name of each setting to the place of its value.
@@ -123,6 +124,9 @@ func unknownSetting(key, value *yaml.Node) error {
 }
 
 func (p *configParser) set(name string, n *yaml.Node) error {
+	if name == "nodes" && n.Kind != yaml.ScalarNode {
+		return errors.New(address.OneLine + ", such as host:6379 or redis://host:6379/2")
+	}
 	if cause := p.misread(name, n); cause != "" {
 		return errors.New(cause + "; " + form)
 	}

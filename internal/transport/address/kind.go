@@ -63,6 +63,9 @@ func readCluster(raw string) (Node, error) {
 	return Node{Options: &redis.Options{Addr: o.Addrs[0], ClientName: o.ClientName, TLSConfig: o.TLSConfig}, cluster: o}, nil
 }
 
+// OneLine is the advice for any node that cannot be read.
+const OneLine = "a node is one line of text, without variables"
+
 // form returns the one description of this kind of URL. It shows where each setting of another library goes, because a user who
 // only removed dbindex=2 would lock beside the holders in database 2, and one who removed ssl=true would expose the password.
 func (k kind) form() string {
@@ -76,8 +79,8 @@ func (k kind) form() string {
 	case cluster:
 		shape = "redis+cluster://[user:password@]host[:port][?addr=host2:port], or rediss+cluster:// for TLS; " + onlyDatabaseZero
 	}
-	return fmt.Sprintf("%s; percent-encode special characters in a login, mark a distant node with ?%s, "+
-		"and give a key prefix with %v, and certificates with %v", shape, Mark, phrase.KeyPrefix, phrase.Certificates)
+	return fmt.Sprintf("%s; %s; percent-encode special characters in a login, mark a distant node with ?%s, "+
+		"and give a key prefix with %v, and certificates with %v", shape, OneLine, Mark, phrase.KeyPrefix, phrase.Certificates)
 }
 
 func (k kind) malformed() error { return errors.New("not of the form " + k.form()) }
