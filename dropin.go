@@ -42,6 +42,8 @@ func init() {
 	dropin.Value = func(value string) any { return AcquireOption(func(c *acquireConfig) { c.value = &value }) }
 	dropin.LeaveLine = func(lock any) { lock.(*Lock).lease.LeaveLines() }
 	dropin.HadGap = func(lock any) bool { return !lock.(*Lock).isZero() && lock.(*Lock).lease.HadGap() }
+	dropin.OldestAges = func(locker any) (leader, other time.Duration) { return locker.(*Locker).leases.OldestAges() }
+	dropin.EachHeld = func(locker any, visit func(string, time.Duration, bool)) { locker.(*Locker).leases.EachHeld(visit) }
 	dropin.Release = func(ctx context.Context, locker any, key, value string, ttl time.Duration, mayRepeat bool) error {
 		return locker.(*Locker).releaseValue(ctx, key, value, ttl, mayRepeat)
 	}

@@ -246,12 +246,13 @@ func (l *Locker) Stats() Stats {
 		return Stats{}
 	}
 	o := l.observer
+	leader, other := l.leases.OldestAges()
 	s := Stats{
 		Holding: l.leases.Len(), Waiting: l.advisers.Waiting(),
 		Acquired: o.acquired.Load(), Held: o.held.Load(), NoQuorum: o.noQuorum.Load(),
 		Renewed: o.renewed.Load(), RenewFailed: o.failed.Load(), Lost: o.lost.Load(), Released: o.released.Load(),
 		Waited: o.waited.Load(), WaitTime: time.Duration(o.waitTime.Load()), ReleaseFailed: o.unconfirmed.Load(),
-		OldestHeld: l.leases.OldestAge(),
+		OldestHeld: max(leader, other),
 	}
 	s.Attempts = s.Acquired + s.Held + s.NoQuorum
 	for _, n := range l.nodes.All() {
@@ -273,11 +274,10 @@ func (l *Locker) HeldLocks() []HeldLock {
 	if l.isZero() {
 		return nil
 	}
-	leases, now := l.leases.Held(), l.nodes.Now()
-	locks := make([]HeldLock, len(leases))
-	for i, held := range leases {
-		locks[i] = HeldLock{Key: held.Key(), Age: now.Since(held.Start()), Leader: held.Leads()}
-	}
+	locks := make([]HeldLock, 0, l.leases.Len())
+	l.leases.EachHeld(func(key string, age time.Duration, leads bool) {
+		locks = append(locks, HeldLock{Key: key, Age: age, Leader: leads})
+	})
 	return locks
 }
 

@@ -1,5 +1,6 @@
 // Package dropin gives contrib/redsync what it needs to behave like redsync, and what no other caller should use.
-// contrib/redlockgocron uses it to tell a first wait for young nodes from an outage.
+// contrib/redlockgocron uses it to tell a first wait for young nodes from an outage, and the two exporters of metrics use it
+// to read the held locks.
 // Package redlock sets the variables when it is initialized. Because it imports this package, its types appear here
 // as any.
 //
@@ -51,6 +52,13 @@ var (
 	// HadGap reports whether a *redlock.Lock that has ended was restored too late after a restart. The nodes may then
 	// have its value, although another client has had the lock meanwhile. It returns false for a nil Lock.
 	HadGap func(lock any) bool
+
+	// OldestAges returns the Age of the oldest lock that a *redlock.Locker holds with Lead, and of the oldest other one. It does
+	// not go through the locks. The Locker must not be zero.
+	OldestAges func(locker any) (leader, other time.Duration)
+
+	// EachHeld calls visit for each lock that HeldLocks would return. The Locker must not be zero.
+	EachHeld func(locker any, visit func(key string, age time.Duration, leads bool))
 )
 
 // IsToken reports whether a value has the shape of a token that a Locker has drawn.

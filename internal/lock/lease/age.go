@@ -1,11 +1,14 @@
 package lease
 
 import (
+	"maps"
 	"slices"
 	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
 )
 
-// grantOrder links the held leases of a Table in the order of their grants, so that the oldest is found without a
+// grantOrder links held leases of a Table in the order of their grants, so that the oldest is found without a
 // search. The redsync adapter reads the Locker's Stats for each lock that it takes, so a search would delay acquires.
 // The links are fields of the leases, and cost no allocation. Table.mu guards the list and the links.
 type grantOrder struct{ oldest, newest *Lease }
@@ -35,25 +38,52 @@ func (o *grantOrder) remove(l *Lease) {
 	l.older, l.newer = nil, nil
 }
 
-// OldestAge returns the time since the start of the held lease that was granted first, and 0 if no lease is held.
-func (t *Table) OldestAge() time.Duration {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.granted.oldest == nil {
+// age returns the time since the start of the lease that was granted first, and 0 if the list is empty.
+func (o *grantOrder) age(now clock.Instant) time.Duration {
+	if o.oldest == nil {
 		return 0
 	}
-	return t.nodes.Now().Since(t.granted.oldest.start)
+	return now.Since(o.oldest.start)
 }
 
-// Held returns the leases that are held, in no particular order. Acquires wait only while it copies the table.
-func (t *Table) Held() []*Lease {
+// orderOf returns the list for l. The caller holds t.mu.
+func (t *Table) orderOf(l *Lease) *grantOrder {
+	if l.leads {
+		return &t.leading
+	}
+	return &t.granted
+}
+
+// OldestAges returns the age of the first grant among the held leases of Lead, and among the other held leases. An age is 0 if
+// there is no such lease.
+func (t *Table) OldestAges() (leader, other time.Duration) {
 	t.mu.Lock()
-	leases := t.list()
-	t.mu.Unlock()
+	defer t.mu.Unlock()
 	now := t.nodes.Now()
-	return slices.DeleteFunc(leases, func(l *Lease) bool {
+	return t.leading.age(now), t.granted.age(now)
+}
+
+// EachHeld calls visit for the leases that are held, in no particular order. It holds no mutex during a visit, so acquires go on.
+// It leaves out leases that start meanwhile, or a key that is released and acquired again could be visited twice.
+func (t *Table) EachHeld(visit func(key string, age time.Duration, leads bool)) {
+	now := t.nodes.Now()
+	visitIfHeld := func(l *Lease) {
 		l.mu.Lock()
-		defer l.mu.Unlock()
-		return l.stage != held || l.until.Over(now)
-	})
+		isHeld := l.stage == held && !l.until.Over(now)
+		l.mu.Unlock()
+		if age := now.Since(l.start); isHeld && age >= 0 {
+			visit(l.Key(), age, l.leads)
+		}
+	}
+	t.mu.Lock()
+	copies := slices.Concat(slices.Collect(maps.Values(t.copies))...) // unlike a map, their slices must not change during a loop
+	for _, l := range t.leases {
+		t.mu.Unlock()
+		visitIfHeld(l)
+		t.mu.Lock()
+	}
+	t.mu.Unlock()
+	for _, l := range copies {
+		visitIfHeld(l)
+	}
 }

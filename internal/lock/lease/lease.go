@@ -34,7 +34,7 @@ type Lease struct {
 	table *Table
 	nodes *nodeset.Set
 
-	older, newer *Lease // the neighbours in Table.granted; guarded by Table.mu
+	older, newer *Lease // the neighbours in its grantOrder; guarded by Table.mu
 
 	// The fields from here to leads do not change once the lease has begun.
 
@@ -185,9 +185,6 @@ func (l *Lease) Fence() int64 { return l.fence }
 
 // Start returns the instant that was given to Init.
 func (l *Lease) Start() clock.Instant { return l.start }
-
-// Leads reports whether the lease belongs to a call of Lead.
-func (l *Lease) Leads() bool { return l.leads }
 
 // MinHold returns how long after its start the lease keeps its keys even if it is released.
 func (l *Lease) MinHold() time.Duration { return l.minHold }

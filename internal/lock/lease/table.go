@@ -82,7 +82,8 @@ type Table struct {
 	mu      sync.Mutex
 	leases  map[string]*Lease  // the leases whose token no other handle has, by token
 	copies  map[entry][]*Lease // the leases whose token other handles may have too, by first key and token
-	granted grantOrder         // the same leases, except those that are released
+	granted grantOrder         // the same leases, except those that are released or belong to Lead
+	leading grantOrder         // the held leases of Lead
 	watcher *time.Timer        // the latest timer of [Table.watchClock], which looks for pauses of this machine, or nil
 	doubted clockDoubt         // when our clock was last suspected of a pause, so that one pause is not handled twice
 
@@ -192,7 +193,7 @@ func (t *Table) add(l *Lease) bool {
 	} else {
 		t.leases[l.Token()] = l
 	}
-	t.granted.add(l)
+	t.orderOf(l).add(l)
 	if !t.watchesClock {
 		t.watchClock(t.nodes.Now(), t.cfg.WallClock())
 	}
@@ -202,7 +203,7 @@ func (t *Table) add(l *Lease) bool {
 func (t *Table) remove(l *Lease) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.granted.remove(l)
+	t.orderOf(l).remove(l)
 	if !l.keepsToken {
 		delete(t.leases, l.Token())
 	} else {
@@ -221,7 +222,7 @@ func (t *Table) remove(l *Lease) {
 func (t *Table) keep(l *Lease) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.granted.remove(l)
+	t.orderOf(l).remove(l)
 	t.kept.Add(1)
 }
 
@@ -254,7 +255,7 @@ func (t *Table) clear() []*Lease {
 		t.watcher.Stop()
 	}
 	leases := t.list()
-	t.leases, t.granted = nil, grantOrder{}
+	t.leases, t.granted, t.leading = nil, grantOrder{}, grantOrder{}
 	clear(t.copies)
 	return leases
 }

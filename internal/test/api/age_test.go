@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/dropin"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -103,6 +104,25 @@ func TestOldestLockIsKnownWhateverTheOrderOfReleases(t *testing.T) {
 			}
 			requireHeld(t, l, want...)
 		}
+	})
+}
+
+// The exporters of metrics call the user's KeyLabel during a visit, and the application goes on meanwhile.
+func TestAKeyThatIsAcquiredAgainDuringAScrapeIsVisitedOnce(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l, locks := w.Open(), make(map[string]*redlock.Lock)
+		for i := range 50 {
+			k := w.Hold(l, fmt.Sprint("key", i), time.Hour)
+			locks[k.Key()] = k
+		}
+		dropin.EachHeld(l, func(key string, _ time.Duration, _ bool) {
+			require.Contains(t, locks, key)
+			require.NoError(t, locks[key].Release(t.Context()))
+			delete(locks, key)
+			time.Sleep(time.Millisecond)
+			w.Hold(l, key, time.Hour)
+		})
+		require.Empty(t, locks)
 	})
 }
 
