@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/dropin"
 )
 
 // metrics has the instruments of a Telemetry.
@@ -148,7 +149,7 @@ func (m *metrics) watch(meter metric.Meter, l *redlock.Locker) (metric.Registrat
 		stats := l.Stats()
 		o.ObserveInt64(held, int64(stats.Holding), all)
 		o.ObserveInt64(waiting, int64(stats.Waiting), all)
-		m.observeHeld(o, l, keyHeld, oldest)
+		m.observeHeld(o, m.heldByLabel(l, stats.Holding), keyHeld, oldest)
 		for _, n := range stats.Nodes {
 			if !n.Up {
 				o.ObserveInt64(failing, 1, m.with(attribute.String("node", n.Node), attribute.String("cause", n.Cause())))
@@ -175,8 +176,10 @@ func oneIf(condition bool) int64 {
 	return 0
 }
 
-func (m *metrics) observeHeld(o metric.Observer, l *redlock.Locker, count metric.Int64Observable, age metric.Float64Observable) {
-	for label, held := range m.heldByLabel(l) {
+func (m *metrics) observeHeld(
+	o metric.Observer, byLabel map[string]heldLocks, count metric.Int64Observable, age metric.Float64Observable,
+) {
+	for label, held := range byLabel {
 		if m.label != nil {
 			o.ObserveInt64(count, int64(held.count), m.with(keyed(label)))
 		}
@@ -192,7 +195,8 @@ type heldLocks struct {
 }
 
 // heldByLabel has an entry for each label so far, so that a standby reports 0. Without KeyLabel, the only label is "".
-func (m *metrics) heldByLabel(l *redlock.Locker) map[string]heldLocks {
+// holding is from the Locker's Stats.
+func (m *metrics) heldByLabel(l *redlock.Locker, holding int) map[string]heldLocks {
 	held := make(map[string]heldLocks)
 	if m.label == nil {
 		held[""] = heldLocks{}
@@ -200,16 +204,24 @@ func (m *metrics) heldByLabel(l *redlock.Locker) map[string]heldLocks {
 	for label := range m.labels.known.Range {
 		held[label.(string)] = heldLocks{}
 	}
-	for _, lock := range l.HeldLocks() {
-		label := m.keyOf(lock.Key)
+	if holding == 0 { // a zero Locker ends here too
+		return held
+	}
+	if m.label == nil {
+		leader, other := dropin.OldestAges(l)
+		held[""] = heldLocks{holding, leader, other}
+		return held
+	}
+	dropin.EachHeld(l, func(key string, age time.Duration, leads bool) {
+		label := m.keyOf(key)
 		sum := held[label]
 		sum.count++
-		if lock.Leader {
-			sum.oldestLeader = max(sum.oldestLeader, lock.Age)
+		if leads {
+			sum.oldestLeader = max(sum.oldestLeader, age)
 		} else {
-			sum.oldestOther = max(sum.oldestOther, lock.Age)
+			sum.oldestOther = max(sum.oldestOther, age)
 		}
 		held[label] = sum
-	}
+	})
 	return held
 }

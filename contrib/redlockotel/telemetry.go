@@ -73,7 +73,8 @@ func WithRootSpans() Option { return func(t *Telemetry) { t.roots = true } }
 
 // KeyLabel gives metrics the attribute key with the value f(key), for instance "order" for
 // "order:4711". Each value is a separate time series, so f should return few. After 100 values all
-// new ones become "other". Spans always have the whole key.
+// new ones become "other". Spans always have the whole key. Each collection calls f for each
+// held lock, so it should be fast.
 func KeyLabel(f func(key string) string) Option { return func(t *Telemetry) { t.label = f } }
 
 // New makes a Telemetry. It fails if the provider refuses an instrument.

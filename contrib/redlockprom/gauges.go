@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/dropin"
 )
 
 // nodeMetric is exported for each node of the Locker.
@@ -92,7 +93,7 @@ func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
 	stats := l.Stats()
 	metrics <- prometheus.MustNewConstMetric(heldDesc, prometheus.GaugeValue, float64(stats.Holding))
 	metrics <- prometheus.MustNewConstMetric(waitingDesc, prometheus.GaugeValue, float64(stats.Waiting))
-	for label, held := range c.heldByLabel(l) {
+	for label, held := range c.heldByLabel(l, stats.Holding) {
 		if c.label != nil {
 			metrics <- prometheus.MustNewConstMetric(keyHeldDesc, gauge, float64(held.count), label)
 		}
@@ -116,7 +117,8 @@ type heldLocks struct {
 }
 
 // heldByLabel has an entry for each label so far, so that a standby reports 0. Without KeyLabel, the only label is "".
-func (c *Collector) heldByLabel(l *redlock.Locker) map[string]heldLocks {
+// holding is from the Locker's Stats.
+func (c *Collector) heldByLabel(l *redlock.Locker, holding int) map[string]heldLocks {
 	held := make(map[string]heldLocks)
 	if c.label == nil {
 		held[""] = heldLocks{}
@@ -124,16 +126,24 @@ func (c *Collector) heldByLabel(l *redlock.Locker) map[string]heldLocks {
 	for label := range c.labels.known.Range {
 		held[label.(string)] = heldLocks{}
 	}
-	for _, lock := range l.HeldLocks() {
-		label := c.keyOf(lock.Key)
+	if holding == 0 { // a zero Locker ends here too
+		return held
+	}
+	if c.label == nil {
+		leader, other := dropin.OldestAges(l)
+		held[""] = heldLocks{holding, leader, other}
+		return held
+	}
+	dropin.EachHeld(l, func(key string, age time.Duration, leads bool) {
+		label := c.keyOf(key)
 		sum := held[label]
 		sum.count++
-		if lock.Leader {
-			sum.oldestLeader = max(sum.oldestLeader, lock.Age)
+		if leads {
+			sum.oldestLeader = max(sum.oldestLeader, age)
 		} else {
-			sum.oldestOther = max(sum.oldestOther, lock.Age)
+			sum.oldestOther = max(sum.oldestOther, age)
 		}
 		held[label] = sum
-	}
+	})
 	return held
 }
