@@ -156,6 +156,7 @@ func outcome(lost, err error) error {
 //     fails with anything but ctx's error or cause, Lead returns that error;
 //   - fn returns before its context ends: fn's result as from Do, so ErrLost if the release finds a loss;
 //   - the Locker is closed: ErrClosed, with ErrLost if fn was running;
+//   - the clients are refused for how they name keys, as [New] explains: ErrNoQuorum;
 //   - an argument is out of range. Wait is refused, because Lead waits until ctx ends, and so is Shared.
 //
 // As with Do, an unconfirmed release is not an error of the call. If fn panics, the lock is released

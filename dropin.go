@@ -39,6 +39,7 @@ func init() {
 		e, ok := errors.AsType[*QuorumError](reason)
 		return ok && e.isAwaited
 	}
+	dropin.IsFinal = isFinal
 	dropin.Value = func(value string) any { return AcquireOption(func(c *acquireConfig) { c.value = &value }) }
 	dropin.LeaveLine = func(lock any) { lock.(*Lock).lease.LeaveLines() }
 	dropin.HadGap = func(lock any) bool { return !lock.(*Lock).isZero() && lock.(*Lock).lease.HadGap() }

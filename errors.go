@@ -128,8 +128,15 @@ type QuorumError struct {
 	isAwaited bool     // it is given to OnWait, and the call waits out the pause whatever its own limit
 	metData   bool     // the gate has found another type under the key, or a foreign value without an expiry
 	isForeign bool     // the gate has found a value that is not a token of this library
+	isFinal   bool     // see [lease.Failure.IsFinal]
 	isTunable bool     // see [Locker.isTunable]
 	wereDown  []string // the nodes that were down before the call began, so their errors are older than the call
+}
+
+// isFinal reports whether err is that of an acquire which no further attempt can help.
+func isFinal(err error) bool {
+	e, ok := errors.AsType[*QuorumError](err)
+	return ok && e.isFinal
 }
 
 // NodeError is the outcome of one node. If Err is nil, the node granted.
@@ -172,6 +179,7 @@ func (l *Locker) describe(keys []string, f *lease.Failure) *QuorumError {
 		Elapsed: f.Elapsed, TTL: f.TTL, class: classOf(f), cause: f.Cause, prefix: l.cfg.prefix,
 	}
 	e.isTunable = l.isTunable(f)
+	e.isFinal = f.IsFinal()
 	if f.RefusedAtGate() {
 		e.owner = ownerAtGate(f.Gate.Holder)
 		e.isForeign = e.owner == ""

@@ -185,6 +185,8 @@ func (l *Locker) pauseBeforeRetry(ctx context.Context, q *request, left time.Dur
 // when the time for retries is over.
 func (l *Locker) judgeAttempt(ctx context.Context, q *request, err error, end clock.Instant) (retry bool, _ error) {
 	switch {
+	case isFinal(err):
+		return false, err
 	case errors.Is(err, ErrNoQuorum):
 		return l.explainOutage(ctx, q, err)
 	case !errors.Is(err, ErrHeld), errors.Is(err, jobretry.ErrHasRun):

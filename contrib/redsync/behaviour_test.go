@@ -329,26 +329,6 @@ func breakUntil(end time.Time) pipelineHook {
 	}
 }
 
-func TestAPipelineHookThatRenamesKeysApplies(t *testing.T) {
-	onOneNode(t, func(t *testing.T, node *redlocktest.Node) {
-		client := node.Client()
-		client.AddHook(pipelineHook(func(cmds []goredislib.Cmder, send func() error) error {
-			for _, c := range cmds {
-				if i := slices.Index(c.Args(), any("job")); i >= 0 {
-					c.Args()[i] = "tenant:job"
-				}
-			}
-			return send()
-		}))
-		m := over(t, client).NewMutex("job")
-		require.NoError(t, m.Lock())
-		require.Equal(t, m.Value(), node.Value("tenant:job"))
-		_, err := m.Unlock()
-		require.NoError(t, err)
-		require.Empty(t, node.Value("tenant:job"))
-	})
-}
-
 func TestAClosedClientTakesNoLocks(t *testing.T) {
 	onOneNode(t, func(t *testing.T, node *redlocktest.Node) {
 		client := node.Client()

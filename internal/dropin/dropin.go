@@ -37,6 +37,9 @@ var (
 	// would wait too.
 	WaitsOut func(reason error) bool
 
+	// IsFinal reports whether an acquire has failed because the Locker refuses its clients, so that no further try can succeed.
+	IsFinal func(err error) bool
+
 	// Value returns a redlock.AcquireOption that stores value in place of a fresh token, at the cost of a second
 	// round trip. With Resume and KeepToken it only marks the token as such a value. A later lock may have the same
 	// one, so its release is sent once at most, and is never owed.

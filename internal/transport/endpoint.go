@@ -6,7 +6,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"reflect"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -30,6 +32,7 @@ type Endpoint struct {
 	follows   *redis.Client   // the application's client from which Settings were copied; may be nil
 	sentinels *sentinel.Set   // the Sentinels that Settings.Dialer asks for the primary, or nil
 	cluster   *cluster.Config // nil unless the node is a Cluster
+	names     *pipeline.Names // nil unless other Lockers share the check of the client's names
 }
 
 // TimeForPipeline returns how long a client may need for so many commands. It shows no reply before the last.
@@ -66,7 +69,7 @@ func FromURLs(urls []string, timeout time.Duration, secure *tls.Config, secrets 
 }
 
 // FromClients returns an endpoint for each client of the application. With throughClients, only a Cluster makes
-// connections of its own.
+// connections of its own, and the check of how a client names keys outlasts the Locker.
 func FromClients(clients []redis.UniversalClient, timeout time.Duration, throughClients bool) ([]Endpoint, error) {
 	names, err := address.NamesOf(clients)
 	if err != nil {
@@ -75,8 +78,32 @@ func FromClients(clients []redis.UniversalClient, timeout time.Duration, through
 	endpoints := make([]Endpoint, len(clients))
 	for i, c := range clients {
 		endpoints[i] = endpointOf(names[i], c, timeout, throughClients)
+		if throughClients && reflect.ValueOf(c).Comparable() {
+			endpoints[i].names = sharedNamesOf(c)
+		}
 	}
 	return endpoints, nil
+}
+
+// maxSharedNames limits how many clients sharedNames keeps alive, because a program may make a client for each lock.
+const maxSharedNames = 128
+
+// sharedNames serves the redsync adapter, which closes its Locker after a rest, and opens another for the next lock.
+var sharedNames = struct {
+	sync.Mutex
+	byClient map[redis.UniversalClient]*pipeline.Names
+}{byClient: make(map[redis.UniversalClient]*pipeline.Names)}
+
+func sharedNamesOf(client redis.UniversalClient) *pipeline.Names {
+	sharedNames.Lock()
+	defer sharedNames.Unlock()
+	if sharedNames.byClient[client] == nil {
+		if len(sharedNames.byClient) == maxSharedNames {
+			clear(sharedNames.byClient)
+		}
+		sharedNames.byClient[client] = new(pipeline.Names)
+	}
+	return sharedNames.byClient[client]
 }
 
 // endpointOf returns the endpoint for a client of the application. For a *redis.Client and for a Cluster, the node makes its own

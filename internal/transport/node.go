@@ -47,6 +47,7 @@ func (e Endpoint) NewNode(ctx context.Context, options node.Options, channel str
 	lookUps := new(lookup.Watcher)
 	n := Node{LookUps: lookUps, SentinelWait: e.sentinelWait()}
 	options.Hooks, options.Explain = hooks.Hooks, lookUps.Explain
+	options.Names = e.names
 	if e.sentinels != nil {
 		n.Sentinels, n.OwnClient = e.sentinels, e.sentinels
 		options.Explain = func(err error) error { return lookUps.Explain(e.sentinels.Explain(err)) }

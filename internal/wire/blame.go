@@ -20,6 +20,7 @@ const (
 	ErrDuplicate Fact = "the same server"
 	ErrFull      Fact = "full, or about to evict"
 	ErrKeyDenied Fact = "the user may not use a key"
+	ErrMisnamed  Fact = "the client may give one lock two keys" // asking again cannot help
 	ErrLoading   Fact = "loading its data"
 	ErrProvider  Fact = "the credentials provider" // it has panicked
 	ErrSpeaksTLS Fact = "the node speaks TLS"

@@ -145,7 +145,7 @@ func (w *Waiter) waitsAfter(failure *lease.Failure) bool {
 	if w.last == nil || !ended {
 		w.last = failure
 	}
-	return !ended && w.sleepOrFollow(failure)
+	return !ended && !failure.IsFinal() && w.sleepOrFollow(failure)
 }
 
 // takeSeat gets the caller a place in the line of each of its keys. It returns false if the call ends first.

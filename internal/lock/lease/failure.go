@@ -94,6 +94,17 @@ func (f *Failure) IsTie() bool { return f.Cause == nil && f.Tally.Tied() }
 // IsSplit reports whether the failure is a tie that does not show a holder, so that callers see it as no quorum.
 func (f *Failure) IsSplit() bool { return f != nil && f.IsTie() && !f.Denied }
 
+// IsFinal reports whether no further attempt can succeed, because the clients of too many nodes may give the lock two keys.
+func (f *Failure) IsFinal() bool {
+	misnamed := 0
+	for _, reason := range f.Reasons {
+		if errors.Is(reason, wire.ErrMisnamed) {
+			misnamed++
+		}
+	}
+	return misnamed > f.Tally.Nodes-f.Tally.Quorum
+}
+
 // RefusedAtGate reports whether the gate has found the key taken.
 func (f *Failure) RefusedAtGate() bool { return f.Gate != nil && f.Gate.Outcome == wire.OtherToken }
 

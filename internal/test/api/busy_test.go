@@ -261,9 +261,10 @@ func TestABusyHolderKeepsAPipelineThatADialHasOvertaken(t *testing.T) {
 		}))
 		l := p.open([]redis.UniversalClient{world.HiddenClient{UniversalClient: client}}, redlock.WithNodeTimeout(time.Second))
 		w.Hold(l, "held", time.Minute)
+		acquires.Store(0)
 		p.setWait(300 * time.Millisecond)
 		w.Hold(l, "order", time.Minute)
-		require.EqualValues(t, 2, acquires.Load())
+		require.EqualValues(t, 1, acquires.Load())
 	})
 }
 

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
@@ -133,6 +135,7 @@ func TestClusterLocksTheKeyThatItsClientNamesOrNone(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *redistest.Cluster){
 		"hooks that rename all keys alike":     followsFixedNames,
 		"hooks that rename only some commands": refusesUnevenNames,
+		"a SetNX that renames":                 refusesARenamingSetNX,
 		"a prefix behind an open breaker":      learnsThePrefixOnceTheBreakerCloses,
 		"a prefix that is added only once":     refusesKeysThatHaveThePrefixAlready,
 		"a prefix from the context":            refusesASecondTenant,
@@ -177,6 +180,14 @@ func refusesUnevenNames(t *testing.T, cluster *redistest.Cluster) {
 			return prefixHook.ProcessPipelineHook(next)(ctx, cmds)
 		}),
 		"only outside pipelines": outsidePipelines{prefixHook},
+		"only in a copy outside pipelines": hook.Single(func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
+			renamed := redis.NewCmd(ctx, slices.Clone(cmds[0].Args())...)
+			err := hook.Renaming("app:")(ctx, []redis.Cmder{renamed}, next)
+			if original, ok := cmds[0].(*redis.Cmd); ok {
+				original.SetVal(renamed.Val())
+			}
+			return err
+		}),
 		"only SET": eachCommand(func(ctx context.Context, cmd redis.Cmder) error {
 			if cmd.Name() != "set" {
 				return nil
@@ -189,6 +200,20 @@ func refusesUnevenNames(t *testing.T, cluster *redistest.Cluster) {
 			require.ErrorContains(t, a.getsNoLock(t.Context(), ""), "hook")
 			require.False(t, a.locker.Stats().Nodes[0].Up)
 		})
+	}
+}
+
+type prefixingWrapper struct{ redis.UniversalClient }
+
+func (c prefixingWrapper) SetNX(ctx context.Context, key string, value any, ttl time.Duration) *redis.BoolCmd {
+	return c.UniversalClient.SetNX(ctx, "app:"+key, value, ttl)
+}
+
+func refusesARenamingSetNX(t *testing.T, cluster *redistest.Cluster) {
+	onServers := hookedClient(t, cluster.Options())
+	onServers.OnNewNode(func(server *redis.Client) { server.AddHook(hook.Single(hook.Renaming("app:", "set"))) })
+	for _, client := range []redis.UniversalClient{prefixingWrapper{hookedClient(t, cluster.Options())}, onServers} {
+		require.ErrorContains(t, newApplication(t, client, cluster.Servers()).getsNoLock(t.Context(), ""), "its own SetNX")
 	}
 }
 

@@ -139,6 +139,3 @@ func (q *question) Take(*Call) (wire.Command, bool) {
 }
 
 func (q *question) Answer(_ *Call, a Answer) { q.heed(a) }
-
-var errRenames = errors.New("a hook of the client names keys by a value in the ctx, which calls that share a pipeline " +
-	"do not have, so a lock could get two holders: put that value, such as the tenant, into the name of the lock")

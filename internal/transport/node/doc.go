@@ -94,7 +94,7 @@
 //	room         how many debts the next batch may have, or in overlap.go, whether another pipeline may be opened
 //	urgent       renewals and releases, which leave the queue first; UrgentTimeout is the shorter timeout that watched nodes dial by
 //	intercepted  a hook of the client has refused a call or held it up
-//	misnamed     a hook of the client renames keys by the ctx, which a shared pipeline lacks, so no acquire is safe
+//	misnamed     the client renames keys in only some commands, or by the ctx, which a shared pipeline lacks, so no acquire is safe
 //	tracker      asks the application's client which server it reaches
 //
 // # Reading order

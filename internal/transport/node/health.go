@@ -40,8 +40,8 @@ func (n *Node) healthExcept(isIgnored func(error) bool) error {
 
 // Refusal returns the error that every acquire and renewal currently gets, as from a full server, or nil.
 func (n *Node) Refusal() error {
-	if n.misnamed.Load() {
-		return errRenames
+	if why := n.Names.Refusal(); why != nil {
+		return why
 	}
 	if why := n.refusing.Load(); why != nil {
 		return *why

@@ -318,8 +318,8 @@ func (c *conn) vet(class Class, a Answer) Answer {
 		return Answer{Err: Broken(c.left)}
 	case c.left != nil:
 		a.Known = false
-	case class == Acquire && c.node.misnamed.Load():
-		return Answer{Err: errRenames}
+	case class == Acquire && c.node.isMisnamed():
+		return Answer{Err: c.node.Names.Refusal()}
 	case wire.FromReplica(a.Reply) && !c.node.leftReplica:
 		c.leaveReplica(a.Reply.Err())
 		return Answer{Err: Broken(a.Reply.Err()), Unsent: true}

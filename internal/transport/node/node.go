@@ -39,8 +39,9 @@ type Options struct {
 	Closed  error         // the answer to calls after Stop
 	Trusted bool          // a restart of the server does not matter
 	Hooks   Hooks
-	Dates   *slotdate.Book // is kept up to date by a Cluster that is not Trusted; may be nil
-	Memory  *eviction.Book // is kept up to date unless the node is Trusted; may be nil
+	Dates   *slotdate.Book  // is kept up to date by a Cluster that is not Trusted; may be nil
+	Memory  *eviction.Book  // is kept up to date unless the node is Trusted; may be nil
+	Names   *pipeline.Names // of the application's client, and perhaps shared with other Lockers; may be nil
 
 	// UrgentTimeout, unless it is 0, replaces Timeout where holders must hear of a restart or a failover.
 	UrgentTimeout time.Duration
@@ -125,7 +126,6 @@ type Node struct {
 	runID     atomic.Pointer[string] // the latest that a server has told
 	bridged   atomic.Bool            // the latest connection is a bridge
 	replica   atomic.Bool            // the server has told that it is one
-	misnamed  atomic.Bool            // once true, it stays true
 
 	// clusterMember is true if the latest connection leads to a server in cluster mode, but not to the rest of its Cluster.
 	clusterMember atomic.Bool
@@ -160,6 +160,7 @@ type Node struct {
 func Open(o Options, settings *redis.Options) *Node {
 	o.Scripts = append(slices.Clip(o.Scripts), wire.WakingProbe, wire.WriteProbe)
 	o.Memory = cmp.Or(o.Memory, new(eviction.Book))
+	o.Names = cmp.Or(o.Names, new(pipeline.Names))
 	n := &Node{Options: o, settings: settings, wake: make(chan struct{}, 1), exited: make(chan struct{}), loan: make(chan *worker, 1)}
 	n.promotions.IsUrgent = func() bool { return n.isWatched() && n.LatestRunID() != "" }
 	n.promotions.WasSeenAsReplica = func(runID string) bool { return n.replica.Load() && runID == n.LatestRunID() }
@@ -208,13 +209,10 @@ func (n *Node) isLoadedLater(s wire.Script) bool {
 }
 
 func (n *Node) newClient(client pipeline.Client) *opaque.Client {
-	return opaque.New(opaque.Config{Greeter: n.greeter(), Timeout: n.Timeout, HasRoom: n.rouse, Renames: n.noteRenaming}, client)
+	return opaque.New(opaque.Config{Greeter: n.greeter(), Timeout: n.Timeout, HasRoom: n.rouse, Names: n.Names, Renames: n.rouse}, client)
 }
 
-func (n *Node) noteRenaming() {
-	n.misnamed.Store(true)
-	n.rouse()
-}
+func (n *Node) isMisnamed() bool { return n.Names.Refusal() != nil }
 
 // TrackedClient returns the client that was given to Beside, or nil.
 func (n *Node) TrackedClient() *redis.Client {
@@ -246,8 +244,8 @@ func (n *Node) enqueue(c *Call, now clock.Instant, mayCarry bool) error {
 	switch err := n.whyClosed(now); {
 	case err != nil:
 		return err
-	case c.Class == Acquire && n.misnamed.Load():
-		return errRenames
+	case c.Class == Acquire && n.isMisnamed():
+		return n.Names.Refusal()
 	case c.Class == Acquire && n.fault == nil: // a stale fault says that the open calls' age is stale too
 		if age := n.age(c.at); age >= n.Timeout {
 			return wire.Mark(fmt.Errorf("no answer for %v", age.Round(time.Millisecond)), wire.ErrTimedOut)
@@ -304,7 +302,7 @@ func (n *Node) Answers(now clock.Instant) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	staysLate := n.lateAnswers.Load() >= 2 && !n.Opaque()
-	return n.fault == nil && n.refusing.Load() == nil && !staysLate && n.age(n.Pulse.At(now)) < n.Timeout
+	return n.fault == nil && n.Refusal() == nil && !staysLate && n.age(n.Pulse.At(now)) < n.Timeout
 }
 
 // Stop makes the worker send all queued calls and debts, and exit when they are answered, or after

@@ -115,7 +115,7 @@ func (c *conn) hear(b *batch, v wire.Value) (last bool) {
 	identified := c.bridge == nil || b.identifies || c.node.Trusted
 	for i := range requests {
 		call, a := requests[i].call, Answer{Reply: v, Known: identified && c.known.Load()}
-		if v.Kind == wire.Failure || c.left != nil || c.node.replica.Load() || c.node.misnamed.Load() {
+		if v.Kind == wire.Failure || c.left != nil || c.node.replica.Load() || c.node.isMisnamed() {
 			a = c.vet(call.Class, a)
 		}
 		switch {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -28,7 +29,7 @@ func TestAReleaseBehindTheFirstSignOfAReplicaIsBrokenOnlyIfItHasFailed(t *testin
 // A hook that renames keys makes acquires unsafe, but the locks that are held already must not be lost for that.
 func TestAMisnamedNodeStillRenews(t *testing.T) {
 	inBubble(t, true, func(t *testing.T, b *bench) {
-		b.node.misnamed.Store(true)
+		_ = b.node.Names.Refuse(errors.New("a hook renames keys"))
 		renewal := b.submit(Renew, "renew", "k")
 		time.Sleep(10 * time.Millisecond)
 		require.NoError(t, renewal.all()[0].Err)

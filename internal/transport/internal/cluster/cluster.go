@@ -13,6 +13,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/transport/eviction"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/transport/slotdate"
 )
@@ -90,6 +91,7 @@ type failure struct {
 // New makes a Cluster. It does nothing before Run.
 func New(cfg Config) *Cluster {
 	cfg.Dates, cfg.Memory = cmp.Or(cfg.Dates, new(slotdate.Book)), cmp.Or(cfg.Memory, new(eviction.Book))
+	cfg.Names = cmp.Or(cfg.Names, new(pipeline.Names))
 	c := &Cluster{
 		Config: cfg, members: make(map[string]*member), limbo: node.Open(cfg.Options, nil),
 		wake: make(chan struct{}, 1), exited: make(chan struct{}),

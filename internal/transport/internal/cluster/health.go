@@ -53,6 +53,9 @@ func (c *Cluster) HasRefused() bool {
 
 // Refusal returns the error that every acquire currently gets, or nil.
 func (c *Cluster) Refusal() error {
+	if why := c.Names.Refusal(); why != nil {
+		return why
+	}
 	if why := c.names.misnamed.Load(); why != nil {
 		return *why
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,8 +32,9 @@ const runScript = "return redis.call('INFO', 'server')"
 
 // inquiry asks under which names keys arrive at their server through the client.
 type inquiry struct {
-	ctx  context.Context
-	keys []string
+	ctx       context.Context
+	keys      []string
+	isAcquire bool
 
 	differs atomic.Bool // its ctx has another value than the pipeline's
 	stored  []string
@@ -165,21 +167,15 @@ func failAll(inquiries []*inquiry, err error) {
 func (c *Cluster) send(ctx context.Context, inquiries ...*inquiry) {
 	var commands [][]any
 	for _, q := range inquiries {
-		commands = append(commands, namesScript.ByEval(namesScript.OnKeys(q.keys)))
+		commands = append(commands, pipeline.NamesScript.ByEval(pipeline.NamesScript.OnKeys(q.keys)))
 	}
-	at, last := len(inquiries)-1, inquiries[len(inquiries)-1] // further commands follow the last inquiry, and have its key
+	at, last := len(inquiries)-1, inquiries[len(inquiries)-1] // the question for the run follows the last inquiry, and has its key
 	// A wrapper may turn to another client at any time, and a DialHook leads elsewhere from the start.
 	asksRun := (!c.names.isAtHome.Load() || c.Client.isWrapped()) && !c.names.hidesRun.Load()
 	if asksRun {
 		commands = append(commands, []any{"eval", runScript, 1, last.keys[0]})
 	}
-	compares := !c.names.areAlike.Load()
-	if compares { // this SET stores nothing, because its key has expired in 1970
-		commands = append(commands, namesScript.OnKeys(last.keys[:1]), []any{"set", last.keys[0], "", "nx", "pxat", 1})
-	}
 	sender := pipeline.Sender{Client: c.Client.outer, Timeout: c.Timeout, Pulse: c.Pulse, Returned: func(int) {}}
-	var sent []pipeline.Command // must not be read after an error, because a hook may still be using them
-	sender.Observe = func(_ context.Context, _ [][]any, hooked []pipeline.Command) { sent = hooked }
 	replies, err := sender.Send(ctx, commands...)
 	switch {
 	case pipeline.WasClosed(err): // an idle connection of the client has died
@@ -194,17 +190,20 @@ func (c *Cluster) send(ctx context.Context, inquiries ...*inquiry) {
 			q.run = wire.RunOf(replies[at+1].Text)
 		}
 	}
-	if err = last.err; err == nil && asksRun {
+	if asksRun && last.err != nil {
+		failAll(inquiries, last.err)
+	} else if asksRun {
 		refusal := replies[at+1].Err()
 		c.names.hidesRun.Store(wire.IsLasting(refusal) && !wire.IsAboutKey(refusal))
 	}
-	if err == nil && compares {
-		err = c.checkAlike(ctx, last.keys, last.stored, commands[at:], sent[at:])
-	}
-	if err != nil && (asksRun || compares) {
-		failAll(inquiries, err)
+	if i := slices.IndexFunc(inquiries, (*inquiry).hasNamedALock); i >= 0 {
+		if err := sender.CheckNames(ctx, c.Names, inquiries[i].keys[0], inquiries[i].stored[0]); err != nil {
+			failAll(inquiries, wire.Explain(err))
+		}
 	}
 }
+
+func (q *inquiry) hasNamedALock() bool { return q.isAcquire && q.err == nil && len(q.stored) > 0 }
 
 func namesIn(reply wire.Value) (stored []string, err error) {
 	switch {

@@ -96,7 +96,7 @@ func TestAnotherTenantIsRefusedAlthoughItsInquiryHasSharedAPipeline(t *testing.T
 		time.Sleep(time.Millisecond)
 		other := r.newCall(node.Acquire, onA)
 		other.ctx = context.WithValue(context.Background(), tenantKey{}, "other:")
-		require.ErrorAs(t, other.submit().err(), new(misnamedError))
+		require.ErrorIs(t, other.submit().err(), wire.ErrMisnamed)
 		requireInTime(t, usual)
 	}, hooked(byTenant, 20))
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -22,9 +21,8 @@ import (
 // fixes a prefix and a suffix, which all later commands get, and an acquire with another answer fails.
 //
 // Once these are fixed, the question goes beside the acquire, whose reply waits for it. After a failure it goes before the acquire
-// instead, until a question succeeds, or for good once a key has had another name.
-
-var namesScript = wire.ScriptOf("return KEYS")
+// instead, until a question succeeds, or for good once a key has had another name. The question of the first acquire is followed
+// by [pipeline.Sender.CheckNames].
 
 // affixes are what the hooks put around a key.
 type affixes struct {
@@ -39,7 +37,6 @@ type names struct {
 
 	hasFailed   atomic.Bool // the latest question
 	wasMisnamed atomic.Bool
-	areAlike    atomic.Bool // all kinds of command were seen to get the same name
 	isAtHome    atomic.Bool // the client was seen to reach a server of this Cluster
 	hidesRun    atomic.Bool // the servers refuse runScript
 
@@ -141,7 +138,7 @@ func (c *Cluster) askNames(ctx context.Context, d *detour) (run string, err erro
 	c.names.open.Add(1)
 	defer c.names.open.Add(-1)
 	keys := wire.KeysOf(wire.Naming{IsColocated: c.naming().IsColocated}.Apply(d.args()))
-	q := &inquiry{ctx: ctx, keys: keys}
+	q := &inquiry{ctx: ctx, keys: keys, isAcquire: d.Class == node.Acquire}
 	c.echo(q)
 	if err = q.err; err == nil {
 		err = c.learn(keys, q.stored, d.Class != node.Question)
@@ -149,7 +146,7 @@ func (c *Cluster) askNames(ctx context.Context, d *detour) (run string, err erro
 		c.Client.reload() // its map may lead to a primary that is gone
 	}
 	c.names.hasFailed.Store(err != nil)
-	_, isMisnamed := errors.AsType[misnamedError](err)
+	isMisnamed := errors.Is(err, wire.ErrMisnamed)
 	if isMisnamed {
 		c.names.wasMisnamed.Store(true)
 		c.names.misnamed.Store(&err)
@@ -158,33 +155,6 @@ func (c *Cluster) askNames(ctx context.Context, d *detour) (run string, err erro
 		c.rouse()
 	}
 	return q.run, err
-}
-
-// checkAlike makes sure that the hooks have renamed all commands of a pipeline alike, and that they do the same outside pipelines.
-// Otherwise other programs may lock a key under either name.
-func (c *Cluster) checkAlike(ctx context.Context, keys, stored []string, commands [][]any, sent []pipeline.Command) error {
-	nameIn := func(i int) string { return fmt.Sprint(sent[i].Args()[wire.FirstKeyIndex(commands[i])]) }
-	for i := range commands {
-		if nameIn(i) != nameIn(0) {
-			return misnamed("renames %.80q to %.80q in EVAL, but to %.80q in %s: rename it in all commands",
-				keys[0], nameIn(0), nameIn(i), strings.ToUpper(commands[i][0].(string)))
-		}
-	}
-	var single []string
-	ctx, cancel := context.WithTimeout(ctx, c.Pulse.Allow(c.Timeout))
-	defer cancel()
-	err := pipeline.Safely("the client", func() (err error) {
-		single, err = c.Client.outer.Eval(ctx, namesScript.Body, slices.Clone(keys)).StringSlice()
-		return err
-	})
-	if err != nil {
-		return wire.Explain(wire.Redact(err))
-	}
-	if !slices.Equal(single, stored) {
-		return misnamed("names the key %.80q in a pipeline, but %.80q outside: rename it in ProcessHook and ProcessPipelineHook", stored, single)
-	}
-	c.names.areAlike.Store(true)
-	return nil
 }
 
 // learn returns an error unless the stored names of keys have the fixed affixes. If there are none yet, it takes them from the first key.
@@ -200,8 +170,9 @@ func (c *Cluster) learn(keys, stored []string, fixes bool) error {
 	}
 	for i, key := range keys {
 		if stored[i] != found.prefix+key+found.suffix {
-			return misnamed("renames %.80q to %.80q, but only one prefix and suffix for all keys are safe, here %.80q and %.80q: "+
-				"put what differs, such as the tenant, into the name of the lock", key, stored[i], found.prefix, found.suffix)
+			return wire.Mark(fmt.Errorf("a lock could get two holders, because a hook of the client renames %.80q to %.80q, but only "+
+				"one prefix and suffix for all keys are safe, here %.80q and %.80q: put what differs, such as the tenant, into the "+
+				"name of the lock", key, stored[i], found.prefix, found.suffix), wire.ErrMisnamed)
 		}
 		if wire.Slot(stored[i]) != wire.Slot(key) { // the guard looks dates up by the key without its prefix
 			c.Dates.Abandon()
@@ -242,10 +213,3 @@ func (c *Cluster) checkRun(run string) error {
 
 var errElsewhere = errors.New("the client reaches another server than its options lead to, as with a DialHook, or a wrapper " +
 	"that replaces its client: give New a ClusterClient whose Addrs and Dialer lead to the Cluster")
-
-// misnamedError says that the hooks do not give each lock one name.
-type misnamedError struct{ error }
-
-func misnamed(format string, args ...any) error {
-	return misnamedError{fmt.Errorf("a lock could get two holders, because a hook of the client "+format, args...)}
-}

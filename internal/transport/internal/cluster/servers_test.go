@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/test/resp"
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -288,7 +289,7 @@ func (s *site) execute(cmd *command, asks bool) wire.Value {
 		switch args[1] {
 		case scripts.Renew.SHA:
 			return list(number(1), number(1000), number(0))
-		case namesScript.Body:
+		case pipeline.NamesScript.Body:
 			return list(text(args[3]))
 		case runScript:
 			return v.info(nil)

@@ -24,9 +24,10 @@ const FailoverAddr = "FailoverClient"
 // Config has the settings of a Client. Its functions must not wait for the Client.
 type Config struct {
 	handshake.Greeter
-	Timeout time.Duration // the node timeout
-	HasRoom func()        // hints that Connect may be tried again: one of MaxStuck or more open pipelines has returned
-	Renames func()        // is called when a hook is found to build key names from ctx values, before [Link.Send] returns
+	Timeout time.Duration   // the node timeout
+	HasRoom func()          // hints that Connect may be tried again: one of MaxStuck or more open pipelines has returned
+	Names   *pipeline.Names // gets a refusal if the client gives a key two names, before [Link.Send] returns
+	Renames func()          // hints that Names may have a refusal
 }
 
 // History is what the node that uses a Client has seen of the server so far.

@@ -8,6 +8,7 @@
 //   - The server may restart between any two pipelines, so [Link.Send] asks who it is after the other commands.
 //   - Connect does not blame the server for dead idle connections in the client's pool.
 //   - Hooks see the values of a caller's ctx only in a pipeline for that caller alone, and never its deadline or cancellation.
+//   - No acquire is sent before the client has passed [pipeline.Sender.CheckNames].
 //   - A hook that names keys by a value in the ctx is reported before the replies count. docs/limits.md lists the hooks
 //     that cannot be noticed.
 //

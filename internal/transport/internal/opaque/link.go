@@ -23,6 +23,9 @@ type Link struct {
 // Send returns both replies and an error if the pipeline has come back, but Send could not check whether the client's hooks
 // rename its keys consistently. Such replies must not count.
 func (l *Link) Send(ctx context.Context, commands [][]any, callers []Caller) ([]wire.Value, error) {
+	if err := l.checkClient(ctx, callers); err != nil {
+		return nil, err
+	}
 	p := &pipelineCtx{Context: ctx, client: l.client, callers: callers}
 	infos := 0
 	for infos < len(commands) && asksForSection(commands[infos]) {
@@ -33,6 +36,22 @@ func (l *Link) Send(ctx context.Context, commands [][]any, callers []Caller) ([]
 		return nil, err
 	}
 	return rotated(replies, len(commands)-infos), pipeline.MayHaveRun(l.checkNames(p))
+}
+
+// checkClient returns an error if a pipeline has an acquire, and the client has not passed [pipeline.Sender.CheckNames]. Unless a
+// connection has died, the error is that of a hook, so that the other calls are sent again without the acquire.
+func (l *Link) checkClient(ctx context.Context, callers []Caller) error {
+	i := slices.IndexFunc(callers, func(c Caller) bool { return c.Key != "" })
+	if i < 0 || l.client.cfg.Names.AreAlike() {
+		return nil
+	}
+	ctx = &pipelineCtx{Context: ctx, client: l.client, callers: []Caller{{Ctx: callers[i].Ctx, IsLender: true}}}
+	err := l.client.sender.CheckNames(ctx, l.client.cfg.Names, callers[i].Key, "")
+	if err == nil || pipeline.WasClosed(err) {
+		return err
+	}
+	l.client.cfg.Renames()
+	return pipeline.HookError{Err: err, Unsent: true}
 }
 
 // rotated returns a copy of s with its first n elements at the end.

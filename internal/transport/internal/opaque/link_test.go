@@ -16,6 +16,7 @@ import (
 	"github.com/redlock-go/redlock/internal/test/fakenode"
 	"github.com/redlock-go/redlock/internal/test/hook"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -28,9 +29,9 @@ func (noHistory) LatestRunID() string { return "" }
 
 // rig is a Link to a server in memory.
 type rig struct {
-	link    *Link
-	server  *fakenode.Node
-	renames bool // that has been reported
+	link   *Link
+	server *fakenode.Node
+	names  pipeline.Names
 }
 
 // newRig connects through a client that calls visit for each command.
@@ -39,13 +40,13 @@ func newRig(t *testing.T, visit func(ctx context.Context, args []any)) *rig {
 	t.Cleanup(r.server.End)
 	client := redis.NewClient(&redis.Options{Addr: r.server.Addr, Dialer: r.server.Dial})
 	t.Cleanup(func() { _ = client.Close() })
-	client.AddHook(hook.Pipeline(func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
+	hook.AddEverywhere(client, func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
 		for _, cmd := range cmds {
 			visit(ctx, cmd.Args())
 		}
 		return next(ctx, cmds)
-	}))
-	cfg := Config{Renames: func() { r.renames = true }}
+	})
+	cfg := Config{Names: &r.names, Renames: func() {}}
 	cfg.Greeter = handshake.Greeter{Pulse: pulse.New(clock.Now), Scripts: []wire.Script{script}, Release: script, AsksPlain: new(atomic.Bool)}
 	cfg.Greeter.Promotions = &handshake.Promotions{WasSeenAsReplica: func(string) bool { return false }}
 	cfg.Timeout = time.Second
@@ -88,7 +89,7 @@ func TestAHookIsReportedOnlyIfTheNameOfAKeyDependsOnTheCtx(t *testing.T) {
 			_, err := r.link.Send(t.Context(), [][]any{{"set", "k", "v"}}, []Caller{{Ctx: ctx, Key: "k", IsLender: test.isAlone}})
 			require.NoError(t, err)
 			require.Equal(t, "v", r.server.Value(test.stored))
-			require.Equal(t, test.byTenant, r.renames, "%+v", test)
+			require.Equal(t, test.byTenant, r.names.Refusal() != nil, "%+v", test)
 		})
 	}
 }

@@ -2,6 +2,7 @@ package opaque
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -17,6 +18,9 @@ import (
 // harmless command: with the caller's values if the pipeline lacked them, and otherwise without them. If the hooks give
 // the key a different name the second time, the node refuses all acquires from then on. The key of that first lock may stay
 // until it expires.
+
+var errNamedByCtx = errors.New("a hook of the client names keys by a value in the ctx, which calls that share a pipeline " +
+	"do not have, so a lock could get two holders: put that value, such as the tenant, into the name of the lock")
 
 // maxVetted limits the size of the cache [vetted]. Once it is full, the check for a renamed key is repeated for new entries.
 const maxVetted = 256
@@ -106,7 +110,7 @@ func (p *pipelineCtx) seen() (watched *Caller, sentAs string) {
 type affixes struct{ before, after string }
 
 // checkNames is called after a pipeline, before the replies count. If a hook may have renamed an acquire's key by a ctx
-// value, checkNames sends the key again and compares the two names. If they differ, it calls Config.Renames.
+// value, checkNames sends the key again and compares the two names. If they differ, it refuses the client.
 // It returns an error only if the second pipeline fails, so that the names cannot be compared.
 func (l *Link) checkNames(p *pipelineCtx) error {
 	watched, sentAs := p.seen()
@@ -130,6 +134,7 @@ func (l *Link) checkNames(p *pipelineCtx) error {
 	if _, twinSentAs := twin.seen(); twinSentAs == sentAs {
 		l.client.vetted.add(harmless)
 	} else {
+		_ = l.client.cfg.Names.Refuse(errNamedByCtx)
 		l.client.cfg.Renames()
 	}
 	return nil

@@ -1,5 +1,5 @@
 // Package pipeline sends commands through a go-redis client, and tells the errors of the application's hooks from
-// those of the network and the server. It knows nothing about what the commands mean.
+// those of the network and the server. It also checks that the client names keys alike in all commands.
 //
 // # Promises
 //
