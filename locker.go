@@ -93,7 +93,7 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 // from their pool. Their hooks must not name keys by a value in the ctx. First read about their [settings and limits].
 //
 // If the Locker sends or asks through a client, the first acquire checks that the client's own SetNX and the Locker's commands give
-// its key the same name. Hooks see that as a SET and a pipeline that are cancelled unsent. If the names differ, the node grants
+// its key the same name. Hooks and a Limiter see that as a SET and a pipeline that fail unsent. If the names differ, the node grants
 // no lock, and if that leaves no quorum, acquires fail with ErrNoQuorum instead of waiting. So add all hooks before the first lock.
 //
 // A dialer's connections must honour deadlines, or a dead one keeps its node down.

@@ -2,7 +2,10 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -11,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/test/hook"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
@@ -154,7 +158,7 @@ func TestCheckThatAHookSendsOnStoresNothingAndIsNotRepeated(t *testing.T) {
 		for range 3 {
 			require.NoError(t, w.Hold(l, "orders", time.Minute).Release(t.Context()))
 		}
-		require.Len(t, f.Commands("SET orders  "), 2, "SETs without a token")
+		require.Len(t, f.Commands("SET orders  "), 1, "SETs without a token")
 		require.Empty(t, f.Server().Keys())
 	})
 }
@@ -200,4 +204,68 @@ func TestCallerAndCloseDoNotWaitForACheckThatAHookHoldsUp(t *testing.T) {
 		require.Zero(t, held.Load())
 		require.Empty(t, w.Nodes[0].Server().Keys())
 	})
+}
+
+// ttlWrapper passes the TTL of each SetNX through a rule of the application.
+type ttlWrapper struct {
+	redis.UniversalClient
+	rule func(time.Duration) (time.Duration, error)
+}
+
+func (c ttlWrapper) SetNX(ctx context.Context, key string, value any, ttl time.Duration) *redis.BoolCmd {
+	ttl, err := c.rule(ttl)
+	if err != nil {
+		return redis.NewBoolResult(false, err)
+	}
+	return c.UniversalClient.SetNX(ctx, key, value, ttl)
+}
+
+func TestCheckOfNamesStoresNothingAndRefusesNoClientThatRenamesNothing(t *testing.T) {
+	withRule := func(rule func(time.Duration) (time.Duration, error)) dressing {
+		return func(c redis.UniversalClient) redis.UniversalClient {
+			return ttlWrapper{withHooks(hook.Single(replacesCtx))(c), rule}
+		}
+	}
+	for name, dress := range map[string]dressing{
+		"it has a least TTL": withRule(func(ttl time.Duration) (time.Duration, error) { return max(ttl, time.Hour), nil }),
+		"it requires a TTL": withRule(func(ttl time.Duration) (time.Duration, error) {
+			if ttl <= 0 {
+				return 0, errors.New("a TTL is required")
+			}
+			return ttl, nil
+		}),
+		"it rewrites errors": withHooks(hook.Single(func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
+			err := replacesCtx(ctx, cmds, next)
+			if err != nil && cmds[0].Name() == "set" {
+				return fmt.Errorf("cache: %v", err)
+			}
+			return err
+		})),
+		"it retries slowly": withHooks(hook.Single(func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
+			if err := next(ctx, cmds); err == nil || cmds[0].Name() != "set" {
+				return err
+			}
+			time.Sleep(time.Second)
+			return next(ctx, cmds)
+		})),
+		"it forbids EVAL": withHooks(hook.Pipeline(func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
+			if slices.ContainsFunc(cmds, func(cmd redis.Cmder) bool { return cmd.Name() == "eval" }) {
+				return errors.New("use EVALSHA")
+			}
+			return next(ctx, cmds)
+		})),
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				l := openDressed(w, 1, dress)
+				w.Nodes[0].Record()
+				k, err := l.Acquire(t.Context(), "orders", time.Minute, redlock.Wait(5*time.Second))
+				require.NoError(t, err)
+				require.NoError(t, k.Release(t.Context()))
+				for _, command := range w.Nodes[0].Commands("SET orders ") {
+					require.True(t, nodeset.IsToken(strings.Fields(command)[2]), command)
+				}
+			})
+		})
+	}
 }

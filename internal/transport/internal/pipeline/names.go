@@ -84,19 +84,19 @@ func compareNames(ctx context.Context, client redis.Cmdable, key, stored string)
 		}
 	}
 
-	// A server rejects each of the two SETs for its TTL, if the command gets that far.
 	dry := newDryRun(ctx)
-	theirs := client.SetNX(dry, key, "", -time.Second)
-	if !dry.hasReachedPool() && theirs.Err() != nil && !wire.IsReply(theirs.Err()) {
+	theirs := client.SetNX(dry, key, unsendable{dry}, time.Millisecond)
+	if !dry.hasPassedHooks.Load() && theirs.Err() != nil && !wire.IsReply(theirs.Err()) {
 		return theirs.Err()
 	}
 	script := NamesScript.Trial(key)
-	commands := [][]any{{"set", key, "", "nx", "px", -1}, NamesScript.ByEval(script), script}
-	var ours []Command
-	dry = newDryRun(ctx)
-	_, _, err := Run(dry, client, commands, func(_ context.Context, _ [][]any, sent []Command) { ours = sent })
-	if !dry.hasReachedPool() && err != nil {
-		return err
+	commands := [][]any{{"set", key, "", "nx", "px", -1}, script, NamesScript.ByEval(script)} // a server rejects that TTL
+	ours, err := runDry(ctx, client, commands)
+	if err != nil { // a hook may forbid EVAL, which locks seldom need
+		commands = commands[:2]
+		if ours, err = runDry(ctx, client, commands); err != nil {
+			return err
+		}
 	}
 
 	want, source := ours[0].Args()[1], "a pipeline's SET"
@@ -123,31 +123,49 @@ func misnamed(name, source, ourName, ourCommand string) error {
 // connect and log in for it. A ctx that is cancelled from the start would not do either, because a rate limiter would stop the
 // command ahead of the hook that renames.
 //
-// If a hook replaces the ctx, as with context.WithTimeout, the pool never looks at this one, and the command is sent.
+// If a hook replaces the ctx, as with context.WithTimeout, the pool never looks at this one, and the command gets a connection.
 type dryRun struct {
 	context.Context
-	cancel context.CancelCauseFunc
+	cancel         context.CancelFunc
+	hasPassedHooks atomic.Bool
 }
-
-var (
-	poolPackage    = reflect.TypeFor[redis.Client]().PkgPath() + "/internal/pool."
-	errReachedPool = fmt.Errorf("redlock has only checked the name of the key: %w", context.Canceled)
-)
 
 // newDryRun returns a dryRun, which ends with parent at the latest.
-func newDryRun(parent context.Context) dryRun {
-	ctx, cancel := context.WithCancelCause(parent)
-	return dryRun{ctx, cancel}
+func newDryRun(parent context.Context) *dryRun {
+	d := new(dryRun)
+	d.Context, d.cancel = context.WithCancel(parent)
+	return d
 }
 
+var poolPackage = reflect.TypeFor[redis.Client]().PkgPath() + "/internal/pool."
+
 // Done implements [context.Context].
-func (d dryRun) Done() <-chan struct{} {
+func (d *dryRun) Done() <-chan struct{} {
 	var caller [1]uintptr
 	runtime.Callers(2, caller[:])
 	if frame, _ := runtime.CallersFrames(caller[:]).Next(); strings.HasPrefix(frame.Function, poolPackage) {
-		d.cancel(errReachedPool)
+		d.hasPassedHooks.Store(true)
+		d.cancel()
 	}
 	return d.Context.Done()
 }
 
-func (d dryRun) hasReachedPool() bool { return errors.Is(context.Cause(d.Context), errReachedPool) }
+// unsendable is a value that go-redis fails to write. An invalid TTL would not keep a SetNX from storing the lock's key, because a
+// wrapper may replace it with a default.
+type unsendable struct{ of *dryRun }
+
+// MarshalBinary implements [encoding.BinaryMarshaler].
+func (u unsendable) MarshalBinary() ([]byte, error) {
+	u.of.hasPassedHooks.Store(true)
+	return nil, errors.New("redlock has only checked the name of the key")
+}
+
+// runDry returns the commands of a pipeline as the hooks have left them.
+func runDry(ctx context.Context, client Client, commands [][]any) (hooked []Command, _ error) {
+	dry := newDryRun(ctx)
+	_, _, err := Run(dry, client, commands, func(_ context.Context, _ [][]any, sent []Command) { hooked = sent })
+	if err != nil && !dry.hasPassedHooks.Load() {
+		return nil, err
+	}
+	return hooked, nil
+}
