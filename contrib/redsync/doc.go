@@ -80,8 +80,10 @@
 //   - Unlock by another process: the process that has locked does not learn of it, so a restart within the
 //     expiry can [bring the key back]. If the reply to such an Unlock is lost, it reports that the lock had expired.
 //   - Hooks: commands go through your clients, but as pipelines, and with INFO, SUBSCRIBE and other scripts
-//     than redsync's. So ProcessPipelineHook sees them and ProcessHook does not, a hook that renames keys must
-//     also rename those of EVALSHA, and a mock that expects redsync's commands fails. Calls at the same moment may
+//     than redsync's. So ProcessPipelineHook sees them and ProcessHook does not, and a mock that expects redsync's
+//     commands fails. A hook that renames keys must do so in both, and in SET, EVAL and EVALSHA alike, or every Lock
+//     fails at once, as it does if a wrapper renames keys in its SetNX. To check that, the first Lock over a client
+//     shows its hooks a SET and a pipeline, which are cancelled unsent. Calls at the same moment may
 //     share a pipeline, whose ctx then has the values of none of them. So if a hook names keys by a value in the
 //     ctx, every Lock fails: put that value into the name. If a hook refuses a key, other keys are not affected,
 //     except that with your own value, an Unlock in the same pipeline may fail if the hook panics or blocks.

@@ -201,7 +201,7 @@ func (m *Mutex) await(
 
 // mayPass reports whether another try may get the lock after this error.
 func mayPass(err error) bool {
-	return errors.Is(err, redlock.ErrNotAcquired) && !errors.Is(err, redlock.ErrClosed)
+	return errors.Is(err, redlock.ErrNotAcquired) && !errors.Is(err, redlock.ErrClosed) && !dropin.IsFinal(err)
 }
 
 // longest limits both parts of a wait, so that nothing overflows.
