@@ -83,7 +83,7 @@
 //     than redsync's. So ProcessPipelineHook sees them and ProcessHook does not, and a mock that expects redsync's
 //     commands fails. A hook that renames keys must do so in both, and in SET, EVAL and EVALSHA alike, or every Lock
 //     fails at once, as it does if a wrapper renames keys in its SetNX. To check that, the first Lock over a client
-//     shows its hooks a SET and a pipeline, which are cancelled unsent. Calls at the same moment may
+//     shows its hooks two SETs and a pipeline, which are cancelled unsent. Calls at the same moment may
 //     share a pipeline, whose ctx then has the values of none of them. So if a hook names keys by a value in the
 //     ctx, every Lock fails: put that value into the name. If a hook refuses a key, other keys are not affected,
 //     except that with your own value, an Unlock in the same pipeline may fail if the hook panics or blocks.

@@ -101,7 +101,7 @@ func TestClientThatGivesAKeyTwoNamesGetsNoLockAndEndsEachWait(t *testing.T) {
 				_, scheduled := l.TryAcquire(t.Context(), "job", time.Minute, redlock.Scheduled(time.Hour, 0))
 				for _, err := range []error{waited, tried, scheduled} {
 					require.ErrorIs(t, err, redlock.ErrNoQuorum)
-					require.ErrorContains(t, err, `"app:orders"`)
+					require.ErrorContains(t, err, `"app:orders`)
 					require.ErrorContains(t, err, "in both ProcessHook and ProcessPipelineHook")
 				}
 				require.Less(t, time.Since(begin), world.DefaultNodeTimeout)
@@ -150,7 +150,7 @@ func TestFirstLockThroughAClientTakesOneRoundTripAndSendsNothingElse(t *testing.
 	}
 }
 
-func TestCheckThatAHookSendsOnStoresNothingAndIsNotRepeated(t *testing.T) {
+func TestCheckThatAHookSendsOnLeavesNoKeyAndIsNotRepeated(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		f := w.Nodes[0]
 		l := openDressed(w, 1, withHooks(hook.Pipeline(replacesCtx), hook.Single(replacesCtx)))
@@ -158,7 +158,9 @@ func TestCheckThatAHookSendsOnStoresNothingAndIsNotRepeated(t *testing.T) {
 		for range 3 {
 			require.NoError(t, w.Hold(l, "orders", time.Minute).Release(t.Context()))
 		}
-		require.Len(t, f.Commands("SET orders  "), 1, "SETs without a token")
+		require.Empty(t, f.Commands("SET orders  "), "SETs without a token")
+		require.Len(t, f.Commands("SET orders:redlock-trial"), 2)
+		time.Sleep(time.Millisecond)
 		require.Empty(t, f.Server().Keys())
 	})
 }
@@ -220,7 +222,7 @@ func (c ttlWrapper) SetNX(ctx context.Context, key string, value any, ttl time.D
 	return c.UniversalClient.SetNX(ctx, key, value, ttl)
 }
 
-func TestCheckOfNamesStoresNothingAndRefusesNoClientThatRenamesNothing(t *testing.T) {
+func TestCheckOfNamesLeavesTheLocksKeyAloneAndRefusesNoClientThatRenamesNothing(t *testing.T) {
 	withRule := func(rule func(time.Duration) (time.Duration, error)) dressing {
 		return func(c redis.UniversalClient) redis.UniversalClient {
 			return ttlWrapper{withHooks(hook.Single(replacesCtx))(c), rule}
@@ -248,6 +250,12 @@ func TestCheckOfNamesStoresNothingAndRefusesNoClientThatRenamesNothing(t *testin
 			time.Sleep(time.Second)
 			return next(ctx, cmds)
 		})),
+		"it takes only strings": withHooks(hook.Single(func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
+			if cmds[0].Name() == "set" {
+				_ = cmds[0].Args()[2].(string)
+			}
+			return next(ctx, cmds)
+		})),
 		"it forbids EVAL": withHooks(hook.Pipeline(func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
 			if slices.ContainsFunc(cmds, func(cmd redis.Cmder) bool { return cmd.Name() == "eval" }) {
 				return errors.New("use EVALSHA")
@@ -268,4 +276,20 @@ func TestCheckOfNamesStoresNothingAndRefusesNoClientThatRenamesNothing(t *testin
 			})
 		})
 	}
+}
+
+func TestAPassingErrorDoesNotTakeEVALOutOfTheCheckOfNames(t *testing.T) {
+	var hasFailed atomic.Bool
+	failsOnce := hook.Pipeline(func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
+		if cmds[len(cmds)-1].Name() == "eval" && !hasFailed.Swap(true) {
+			return errors.New("too many requests")
+		}
+		return next(ctx, cmds)
+	})
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l := openDressed(w, 1, withHooks(failsOnce, hook.Renaming("app:", "set", "evalsha"), hook.Single(appPrefix)))
+		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+		require.ErrorContains(t, err, "EVAL")
+		require.True(t, hasFailed.Load())
+	})
 }

@@ -24,6 +24,9 @@ import (
 // NamesScript returns the names under which its keys have reached the server.
 var NamesScript = wire.ScriptOf("return KEYS")
 
+// trialSuffix follows the lock's key if the check must really store a key.
+const trialSuffix = ":redlock-trial"
+
 // Names is what is known about whether a client gives each key one name. It is safe for concurrent use.
 type Names struct {
 	areAlike atomic.Bool
@@ -52,8 +55,9 @@ func (n *Names) Refuse(why error) error {
 // [wire.ErrMisnamed]. Either result is final: it is kept in names, and later calls return it at once, whatever their key. Any
 // other error means that a hook or the network has stopped the check, and the next call tries again.
 //
-// CheckNames stores nothing, and normally sends nothing either; see [dryRun]. But if stored is not "", it must be the key's name
-// according to [NamesScript] in a pipeline, and CheckNames spends a round trip on running that script outside a pipeline.
+// CheckNames normally sends nothing. If a [dryRun] does get sent, it stores key with trialSuffix for a millisecond, and compares
+// the names of that key. If stored is not "", it must be the key's name according to [NamesScript] in a pipeline, and CheckNames
+// spends a round trip on running that script outside a pipeline.
 func (s *Sender) CheckNames(ctx context.Context, names *Names, key, stored string) error {
 	if why := names.Refusal(); why != nil || names.AreAlike() {
 		return why
@@ -84,18 +88,25 @@ func compareNames(ctx context.Context, client redis.Cmdable, key, stored string)
 		}
 	}
 
-	dry := newDryRun(ctx)
-	theirs := client.SetNX(dry, key, unsendable{dry}, time.Millisecond)
-	if !dry.hasPassedHooks.Load() && theirs.Err() != nil && !wire.IsReply(theirs.Err()) {
-		return theirs.Err()
+	// A SetNX that gets sent must not take the lock's key, and a wrapper may replace any TTL that would make it harmless.
+	theirs, wasSent, err := trySetNX(ctx, client, key+trialSuffix)
+	if wasSent {
+		key += trialSuffix
+	} else if err == nil {
+		theirs, _, err = trySetNX(ctx, client, key)
+	}
+	if err != nil {
+		return err
 	}
 	script := NamesScript.Trial(key)
 	commands := [][]any{{"set", key, "", "nx", "px", -1}, script, NamesScript.ByEval(script)} // a server rejects that TTL
-	ours, err := runDry(ctx, client, commands)
-	if err != nil { // a hook may forbid EVAL, which locks seldom need
-		commands = commands[:2]
-		if ours, err = runDry(ctx, client, commands); err != nil {
+	ours, err := tryPipeline(ctx, client, commands)
+	if err != nil { // a hook may forbid EVAL, which locks seldom need, or the error may have passed
+		if ours, err = tryPipeline(ctx, client, commands[:2]); err != nil {
 			return err
+		}
+		if all, err := tryPipeline(ctx, client, commands); err == nil {
+			ours = all
 		}
 	}
 
@@ -103,7 +114,7 @@ func compareNames(ctx context.Context, client redis.Cmdable, key, stored string)
 	if args := theirs.Args(); len(args) > 1 {
 		want, source = args[1], "its own SetNX"
 	}
-	for i, command := range commands {
+	for i, command := range commands[:len(ours)] {
 		if name := fmt.Sprint(ours[i].Args()[wire.FirstKeyIndex(command)]); name != fmt.Sprint(want) {
 			return misnamed(fmt.Sprint(want), source, name, command[0].(string))
 		}
@@ -123,11 +134,12 @@ func misnamed(name, source, ourName, ourCommand string) error {
 // connect and log in for it. A ctx that is cancelled from the start would not do either, because a rate limiter would stop the
 // command ahead of the hook that renames.
 //
-// If a hook replaces the ctx, as with context.WithTimeout, the pool never looks at this one, and the command gets a connection.
+// If a hook replaces the ctx, as with context.WithTimeout, the pool never looks at this one, and the command is sent. An
+// AutoPipeliner does that too.
 type dryRun struct {
 	context.Context
 	cancel         context.CancelFunc
-	hasPassedHooks atomic.Bool
+	hasReachedPool atomic.Bool
 }
 
 // newDryRun returns a dryRun, which ends with parent at the latest.
@@ -144,27 +156,31 @@ func (d *dryRun) Done() <-chan struct{} {
 	var caller [1]uintptr
 	runtime.Callers(2, caller[:])
 	if frame, _ := runtime.CallersFrames(caller[:]).Next(); strings.HasPrefix(frame.Function, poolPackage) {
-		d.hasPassedHooks.Store(true)
+		d.hasReachedPool.Store(true)
 		d.cancel()
 	}
 	return d.Context.Done()
 }
 
-// unsendable is a value that go-redis fails to write. An invalid TTL would not keep a SetNX from storing the lock's key, because a
-// wrapper may replace it with a default.
-type unsendable struct{ of *dryRun }
-
-// MarshalBinary implements [encoding.BinaryMarshaler].
-func (u unsendable) MarshalBinary() ([]byte, error) {
-	u.of.hasPassedHooks.Store(true)
-	return nil, errors.New("redlock has only checked the name of the key")
+// trySetNX calls the client's SetNX as a dry run. It fails if a wrapper, a hook or the network has stopped the command.
+func trySetNX(ctx context.Context, client redis.Cmdable, key string) (cmd *redis.BoolCmd, wasSent bool, _ error) {
+	dry := newDryRun(ctx)
+	cmd = client.SetNX(dry, key, "", time.Millisecond)
+	switch err := cmd.Err(); { // with an asynchronous AutoPipeliner, only Err waits for the hooks
+	case dry.hasReachedPool.Load():
+		return cmd, false, nil
+	case err == nil, wire.IsReply(err):
+		return cmd, true, nil
+	default:
+		return nil, false, err
+	}
 }
 
-// runDry returns the commands of a pipeline as the hooks have left them.
-func runDry(ctx context.Context, client Client, commands [][]any) (hooked []Command, _ error) {
+// tryPipeline runs a pipeline as a dry run, and returns its commands as the hooks have left them.
+func tryPipeline(ctx context.Context, client Client, commands [][]any) (hooked []Command, _ error) {
 	dry := newDryRun(ctx)
 	_, _, err := Run(dry, client, commands, func(_ context.Context, _ [][]any, sent []Command) { hooked = sent })
-	if err != nil && !dry.hasPassedHooks.Load() {
+	if err != nil && !dry.hasReachedPool.Load() {
 		return nil, err
 	}
 	return hooked, nil
