@@ -211,7 +211,7 @@ func (c *checkup) tryAsking() error {
 	if !c.isWholeCluster() {
 		return nil
 	}
-	a := c.ask("eval", "return redis.call('asking')", 0)
+	a := c.ask("eval", "return redis.call('asking')", 1, c.settings.Prefix+wire.GreetingKey) // some services require a key
 	c.asking = a.Err
 	return a.lost()
 }
