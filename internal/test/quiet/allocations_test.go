@@ -4,6 +4,7 @@ package quiet_test
 
 import (
 	"context"
+	"net"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -13,9 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
 // The race detector empties pools at random, so this test runs without it.
@@ -27,22 +28,32 @@ func TestALockTakesAFixedNumberOfAllocations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { countAllocations(t, urls) })
 }
 
+// watchDials returns a function that clears the write deadline of the latest socket. That of a holder passes after 500 ms of real
+// time, but is renewed by virtual time. So the connection would break on a slow machine, and the next dial would count.
+func watchDials(t *testing.T) (clearDeadline func()) {
+	var socket atomic.Value
+	connect := address.Connect
+	t.Cleanup(func() { address.Connect = connect })
+	address.Connect = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := connect(ctx, network, addr)
+		if err == nil {
+			assert.Nil(t, socket.Swap(conn), "a second connection")
+		}
+		return conn, err
+	}
+	return func() { _ = socket.Load().(net.Conn).SetWriteDeadline(time.Time{}) }
+}
+
 func countAllocations(t *testing.T, urls []string) {
-	const ttl = time.Hour
-	var skipped atomic.Int64
-	now := func() time.Time { return time.Now().Add(time.Duration(skipped.Load())) }
-	l, err := redlock.Open(urls,
-		redlock.WithNodeTimeout(ttl/4), // the socket's deadline is set once, and runs in real time
-		world.WithClocks(func() clock.Instant { return clock.At(now(), 0) }, now),
-	)
+	const ttl = 8 * time.Minute // less than the server seems to have run
+	clearDeadline := watchDials(t)
+	l, err := redlock.Open(urls, redlock.WithNodeTimeout(ttl/4), world.WithClocks(world.Now, time.Now))
 	require.NoError(t, err)
 	defer func() { require.NoError(t, l.Close()) }()
 	ctx := context.Background()
 
-	// The server has run for less than the TTL, so the Locker meets it, and then its clock skips the guard window.
-	_, err = l.Inspect(ctx, "orders")
+	_, err = l.Inspect(ctx, "orders") // the first contact must not count
 	require.NoError(t, err)
-	skipped.Store(int64(2 * ttl))
 
 	release := func(k *redlock.Lock, err error) error {
 		if err != nil {
@@ -61,6 +72,7 @@ func countAllocations(t *testing.T, urls []string) {
 		{"Do", func() error { return l.Do(ctx, "orders", ttl, work) }, 19},
 	} {
 		got := testing.AllocsPerRun(500, func() {
+			clearDeadline()
 			if err := c.cycle(); err != nil {
 				t.Fatal(err)
 			}
