@@ -478,3 +478,18 @@ func TestCloseAwaitsTheReportsOfLossesWithinItsLimit(t *testing.T) {
 		})
 	}
 }
+
+func TestCloseEndsTheSubscriptionOfAFormerWaiterAtOnce(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		for _, l := range []*redlock.Locker{w.Open(), w.OpenHidden()} {
+			held := w.Hold(w.Open(), "orders", time.Minute)
+			waiter := w.StartWaiting(l, "orders")
+			require.NoError(t, held.Release(t.Context()))
+			time.Sleep(10 * time.Millisecond)
+			require.NoError(t, waiter.Granted(t).Release(t.Context()))
+			begin := time.Now()
+			require.NoError(t, l.Close())
+			require.Less(t, time.Since(begin), 10*time.Millisecond)
+		}
+	})
+}

@@ -511,3 +511,12 @@ func TestUnderGuardBriefTheWaitLimitCountsFromTheFirstVotes(t *testing.T) {
 		}
 	})
 }
+
+func TestUnderGuardBriefANewLockerGetsAFreeKeyWithin3sOfAPowerCut(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Each(func(f *world.Node) { f.RestartEmpty() })
+		begin := time.Now()
+		w.Hold(w.OpenNow(redlock.WithRestartGuard(redlock.GuardBrief)), "free", time.Minute)
+		require.Less(t, time.Since(begin), 3*time.Second)
+	})
+}

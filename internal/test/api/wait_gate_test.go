@@ -468,3 +468,17 @@ func TestReaderRepeatsALostRoundThoughItsGateHangs(t *testing.T) {
 		w.Hold(l, "orders", time.Minute, shared)
 	})
 }
+
+func TestAWaiterGetsAReleasedKeyWithin2sAlthoughItsGateHangsOrDies(t *testing.T) {
+	for _, fault := range []func(*world.Node){(*world.Node).Hang, (*world.Node).Stop} {
+		world.Run(t, 5, func(t *testing.T, w *world.World) {
+			held, l := w.Hold(w.Open(), "orders", time.Minute), w.Open()
+			waiter := w.StartWaiting(l, "orders")
+			fault(w.GateOf(l, "orders"))
+			require.NoError(t, held.Release(t.Context()))
+			time.Sleep(2 * time.Second)
+			require.True(t, waiter.IsOver())
+			waiter.Granted(t)
+		})
+	}
+}

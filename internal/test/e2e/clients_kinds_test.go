@@ -68,8 +68,8 @@ func awaitClusters(t *testing.T, servers []*redistest.Server) {
 	}
 }
 
-// A waiter has listened for wake-ups: its subscription ends at once, too.
-func TestRealServersCloseIsQuickAndNamesNoNodeWithEveryKindOfClient(t *testing.T) {
+// A waiter has listened for wake-ups. Close would name the node if that subscription did not end.
+func TestRealServersCloseNamesNoNodeWithEveryKindOfClient(t *testing.T) {
 	t.Parallel()
 	for _, kind := range clientKinds {
 		t.Run(kind.name, func(t *testing.T) {
@@ -78,13 +78,19 @@ func TestRealServersCloseIsQuickAndNamesNoNodeWithEveryKindOfClient(t *testing.T
 			c := kind.make(servers[0].Addr())
 			t.Cleanup(func() { _ = c.Close() })
 			l := overClients(t, []redis.UniversalClient{c})
-			require.NoError(t, plainClient(t, servers[0]).Set(t.Context(), "orders", "somebody", 300*time.Millisecond).Err())
-			k, err := l.Acquire(t.Context(), "orders", 10*time.Second, redlock.Wait(soon))
-			require.NoError(t, err)
-			require.NoError(t, k.Release(t.Context()))
-			watch := startWatch()
+			admin, done := plainClient(t, servers[0]), make(chan error, 1)
+			require.NoError(t, admin.Set(t.Context(), "orders", "somebody", ampleTTL).Err())
+			go func() {
+				k, err := l.Acquire(t.Context(), "orders", ampleTTL, redlock.Wait(2*soon))
+				if err == nil {
+					err = k.Release(t.Context())
+				}
+				done <- err
+			}()
+			eventually(t, func() bool { return len(admin.PubSubChannels(t.Context(), "*").Val()) > 0 })
+			require.NoError(t, admin.Del(t.Context(), "orders").Err())
+			require.NoError(t, <-done)
 			require.NoError(t, l.Close())
-			require.Less(t, watch.took(), time.Second, "much less than a node timeout")
 		})
 	}
 }

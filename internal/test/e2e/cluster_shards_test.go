@@ -40,30 +40,27 @@ func openEachWay(t *testing.T, cluster *redistest.Cluster, opts ...redlock.Optio
 func TestClusterDelaysNoCallForAnotherShardWhileOneIsStopped(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	const nodeTimeout = 6 * time.Second
 	cluster := redistest.ClusterForTest(t)
-	lockers := openEachWay(t, cluster, redlock.WithNodeTimeout(nodeTimeout))
+	lockers := openEachWay(t, cluster, redlock.WithNodeTimeout(2*soon))
 	stopped, healthy := tagOn(cluster, 0), tagOn(cluster, 1)
 	cluster.Primary(0).PauseForTest(t)
-	var group sync.WaitGroup
+	var waiting, working sync.WaitGroup
 	for way, l := range lockers {
-		var hasGivenUp atomic.Bool
-		group.Go(func() {
-			defer hasGivenUp.Store(true)
+		waiting.Go(func() { // it fails if the others can go on only after its timeout
 			_, err := l.TryAcquire(t.Context(), unused(stopped), ampleTTL)
-			assert.ErrorIs(t, err, redlock.ErrNoQuorum, way)
+			assert.NoError(t, err, way)
 		})
-		group.Go(func() {
-			for ; !hasGivenUp.Load(); time.Sleep(20 * time.Millisecond) {
-				watch := startWatch()
+		working.Go(func() {
+			for range 100 { // for long enough to meet the discoveries that the silence causes
+				time.Sleep(20 * time.Millisecond)
 				k, err := l.TryAcquire(t.Context(), unused(healthy), ampleTTL)
 				assert.NoError(t, errors.Join(err, k.Renew(t.Context(), ampleTTL), k.Release(t.Context())), way)
-				assert.Less(t, watch.took(), time.Second, way)
 			}
 		})
 	}
-	group.Wait()
-	require.NoError(t, cluster.Primary(0).Resume()) // so that Close need not wait
+	working.Wait()
+	require.NoError(t, cluster.Primary(0).Resume())
+	waiting.Wait()
 }
 
 // A short program gives up and exits while a shard stalls. The server runs its SET afterwards.

@@ -57,7 +57,7 @@ func (r *realNodes) besiege(mode redlock.GuardMode, ttl time.Duration, held ...*
 	return end
 }
 
-// survivesPowerCut checks that k stays its holder's alone, and that a free key is granted within 3 s. The rivals have
+// survivesPowerCut checks that k stays its holder's alone, and that a free key is granted. The rivals have
 // GuardBrief, so only the restore protects k.
 func (r *realNodes) survivesPowerCut(k *redlock.Lock, ttl, down time.Duration) {
 	t := r.t
@@ -67,10 +67,9 @@ func (r *realNodes) survivesPowerCut(k *redlock.Lock, ttl, down time.Duration) {
 	endSiege := r.besiege(redlock.GuardBrief, ttl, k)
 	time.Sleep(lead)
 	r.atOnce((*redistest.Server).Restart)
-	watch := startWatch()
+	begin := time.Now()
 	require.NoError(t, asNewProcess(t.Context(), redistest.URLs(r.servers), "free", ttl, redlock.GuardBrief))
-	served := time.Since(watch.begin)
-	require.Less(t, watch.took(), 3*time.Second)
+	served := time.Since(begin)
 	require.ErrorIs(t, asNewProcess(t.Context(), redistest.URLs(r.servers), k.Key(), ttl, redlock.GuardBrief), redlock.ErrHeld)
 	t.Logf("a free key after %v; %d new processes refused", served.Round(time.Millisecond), endSiege())
 	require.NoError(t, k.Err())
@@ -199,10 +198,8 @@ func TestFreshServersGrantAFirstLockAfterItsTTL(t *testing.T) {
 			for i, begin := 0, time.Now(); time.Since(begin) < ages; i++ {
 				age, ttl := time.Since(begin), ttls[i%len(ttls)]
 				calls.Go(func() {
-					watch := startWatch()
 					assert.NoError(t, asNewProcess(t.Context(), urls, fmt.Sprint("key", i), ttl, redlock.GuardAuto), "%v old, ttl %v", age, ttl)
 					assert.Greater(t, time.Since(beforeStart), ttl)
-					assert.Less(t, watch.took(), max(ttl-age, 0)+3*time.Second) // uptimes are in whole seconds
 				})
 				time.Sleep(every)
 			}

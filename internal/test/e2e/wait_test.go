@@ -175,16 +175,11 @@ func contend(t *testing.T, lockers []*redlock.Locker, key string) *contenders {
 	return c
 }
 
-// goOn fails the test if there is no grant for two seconds. A stopped gate costs a node timeout and a back-off step.
+// goOn waits for more grants than there are contenders, so that some have had to wait since.
 func (c *contenders) goOn(t *testing.T, since string) {
 	t.Helper()
-	for end := time.Now().Add(1200 * time.Millisecond); time.Now().Before(end); {
-		watch, before := startWatch(), c.count()
-		for c.count() == before {
-			require.Less(t, watch.took(), 2*time.Second, "no grant since %s", since)
-			time.Sleep(time.Millisecond)
-		}
-	}
+	before := c.count()
+	eventually(t, func() bool { return c.count() > before+50 }, "too few grants since %s", since)
 }
 
 func (c *contenders) count() int {
