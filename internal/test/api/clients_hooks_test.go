@@ -160,9 +160,9 @@ func TestWhatAHookDoesToOneKeyCostsOtherKeysNothing(t *testing.T) {
 
 						time.Sleep(2*tabooTTL + time.Second)
 						met, plain := o.met.Load(), o.plain.Load()
-						time.Sleep(time.Minute)
+						time.Sleep(30 * time.Second)
 						require.Equal(t, met, o.met.Load(), "nothing is owed for ever")
-						require.LessOrEqual(t, int(o.plain.Load()-plain), 20*c.nodes, "the traffic of an idle Locker")
+						require.LessOrEqual(t, int(o.plain.Load()-plain), 10*c.nodes, "the traffic of an idle Locker")
 						require.LessOrEqual(t, int(o.blocked.Load()), 8*c.nodes)
 						for _, n := range l.Stats().Nodes {
 							require.Equal(t, [3]any{true, 0, 0}, [3]any{n.Up, n.Debts, n.Queued})

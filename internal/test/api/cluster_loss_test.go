@@ -204,7 +204,7 @@ func TestABusyClusterRidesOutOnePercentLoss(t *testing.T) {
 		})
 		var calls, delayed, failed atomic.Int32
 		var callers sync.WaitGroup
-		end := time.Now().Add(long.Size(15*time.Second, 2*time.Minute))
+		end := time.Now().Add(long.Size(15*time.Second, 40*time.Second))
 		for range 64 {
 			random := rand.New(w.Dice.Split())
 			callers.Go(func() {

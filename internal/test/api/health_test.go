@@ -136,7 +136,7 @@ func TestStatsTraceAndTheLogAgreeOnANodesHealth(t *testing.T) {
 			}},
 	} {
 		for _, engine := range []string{"Open", "New, hidden"} {
-			for _, pause := range []time.Duration{0, long.Size(200*time.Millisecond, 20*time.Millisecond), time.Second} {
+			for _, pause := range []time.Duration{0, long.Size(200*time.Millisecond, 80*time.Millisecond), time.Second} {
 				t.Run(fmt.Sprint(name, "/", engine, "/", pause), func(t *testing.T) {
 					world.Run(t, 3, func(t *testing.T, w *world.World) {
 						t.Cleanup(func() { time.Sleep(2 * time.Second) }) // for the last dials of a closed client

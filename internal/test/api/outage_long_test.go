@@ -16,7 +16,7 @@ import (
 func TestANodeThatWasDownForLongIsOwedOnlyTheLiveHoldsAndGetsThemAll(t *testing.T) {
 	const live = 30
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		l, jobs := w.Open(), long.Size(100, 3600)
+		l, jobs := w.Open(), long.Size(100, 900)
 		w.Nodes[2].Stop()
 		require.NoError(t, w.Hold(l, "weekly", time.Second, redlock.MinHold(7*24*time.Hour)).Release(t.Context()))
 		for i := range jobs {

@@ -312,6 +312,7 @@ func TestRealServerRunsEachOfFiveTicksOnceOrReportsIt(t *testing.T) {
 	if !redistest.CanPause() {
 		t.Skip("cannot pause a server")
 	}
+	t.Parallel() // it mostly waits
 	ctx, server := t.Context(), redistest.ForTest(t, 1)[0]
 	open := func(...redlock.Option) *redlock.Locker {
 		locker, err := redlock.Open([]string{server.URL()})
