@@ -18,14 +18,14 @@
 //
 // # Words
 //
-// CONTRIBUTING.md explains the words that other packages share, such as round, gate, debt, heal, restore, gap and hold.
+// CONTRIBUTING.md explains the words that other packages share, such as round, gate, debt, heal, restore and hold.
 //
 //	operation     a round with the lease's state for it: an acquisition, an extension or a deletion
 //	extension     a round of the renew script: a renewal, a confirmation or a swap
 //	deletion      the round of a release or a rollback, even if it leaves a hold
 //	stands        said of a won round while a quorum of its grants counts; a grant stops counting when its connection ends
 //	confirmation  a further round before a lease begins, if the first round does not stand or its fence is not final
-//	swap          the round that replaces a former token with the lease's token, as in Resume
+//	swap          the round that replaces a former token with the lease's token, as in a takeover by Resume
 //	adopt         to make a lease for a given token without asking the nodes, in order to release that token
 //	route         whether an acquire asks the gate first, and what it tells the gate; its offer is the permits to choose from
 //	handover      holds back this Locker's next caller after a release, until the gates have said whether others wait
@@ -33,6 +33,7 @@
 //	cut off       said of a command that was sent but will get no reply, so it may have run or may still run
 //	intercepted   said of a command that a go-redis hook or the server's ACL has stopped
 //	forgot        said of a node that has restarted since it last had the token
+//	gap           the time in which a restarted node has lacked the token while a client with GuardBrief could count its vote
 //	backlog       the leases that still have to be restored on one node
 //	lost time     how much sooner a key expires than our clock predicts, as after a pause of this machine
 //	verify        to ask the nodes how long they keep a token, and shorten the validity to match; doubtClock verifies all leases

@@ -76,7 +76,7 @@
 //
 // # Words
 //
-// CONTRIBUTING.md explains the words that other packages share, such as run, greeting, debt, gate, pulse, suspect and lane.
+// CONTRIBUTING.md explains the words that other packages share, such as run, greeting, debt, gate and pulse.
 //
 //	down         the node rejects calls, or its breaker is open; its fault is the error that says why
 //	stale        said of a fault that the worker could not confirm because this process was frozen, as between a function's requests
@@ -95,6 +95,9 @@
 //	urgent       renewals and releases, which leave the queue first; UrgentTimeout is the shorter timeout that watched nodes dial by
 //	intercepted  a hook of the client has refused a call or held it up
 //	misnamed     the client renames keys in only some commands, or by the ctx, which a shared pipeline lacks, so no acquire is safe
+//	loan         the worker lends its socket to a lone caller, who then carries a call: it writes it and reads its reply
+//	bridge       stands in for a socket if commands go through a go-redis client; a carrier takes one batch at a time across it
+//	suspect      a key in a pipeline that a hook has refused or held up; a lane sends suspects in smaller pipelines, to find the culprit
 //	tracker      asks the application's client which server it reaches
 //
 // # Reading order
