@@ -6,6 +6,9 @@ PEERS    ?=
 SEEDS    ?= 10000
 FOR      ?= 10m
 
+# With -trimpath, all checkouts and .ci/run share Go's cache. -count=1 keeps that cache from standing in for a test.
+export GOFLAGS := $(shell go env GOFLAGS) -trimpath -count=1
+
 .PHONY: check lint test race contrib windows fuzz bench peers sim controls soak model
 
 check: lint test race
@@ -18,7 +21,7 @@ lint:
 test:
 	go test ./...
 
-# The race detector on the core of the library. `.ci/run race` has all packages.
+# The race detector on the core of the library. `.ci/run race race_rest` has all packages.
 race:
 	go test -race . ./redlocktest ./internal/lock/... ./internal/transport/...
 
@@ -49,11 +52,11 @@ peers:
 
 # The simulator, over many seeds.
 sim:
-	SIM_SEEDS=$(SEEDS) go test -count=1 -timeout 0 -v -run '^TestSeeds$$' ./internal/test/sim
+	SIM_SEEDS=$(SEEDS) go test -timeout 0 -v -run '^TestSeeds$$' ./internal/test/sim
 
 # All negative controls of the simulator.
 controls:
-	REDLOCK_LONG_TESTS=1 go test -count=1 -timeout 30m -run TestBrokenLibrariesAreFoundOut ./internal/test/sim
+	@.ci/run controls
 
 # The models of the protocol, with more restarts and finer ticks than in CI.
 model:
@@ -61,4 +64,4 @@ model:
 
 # Workers and faults on five real servers, for long.
 soak:
-	SOAK_FOR=$(FOR) REDLOCK_REQUIRE_SERVERS=1 go test -count=1 -timeout 0 -v -run '^TestSoak$$' ./internal/test/e2e
+	SOAK_FOR=$(FOR) REDLOCK_REQUIRE_SERVERS=1 go test -timeout 0 -v -run '^TestSoak$$' ./internal/test/e2e

@@ -1,4 +1,4 @@
-// The tools of CI, so that their dependencies stay out of the library's. See scripts/analysis.
+// The tools of CI, so that their dependencies stay out of the library's. See .ci/run.
 module github.com/redlock-go/redlock/.ci/tools
 
 go 1.27.0

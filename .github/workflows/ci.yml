@@ -10,8 +10,12 @@ concurrency:
 
 jobs:
   check: # with the oldest supported Go, which the pinned linters understand
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(github.event_name == 'schedule' && '["all"]' || '["", "release"]') }}
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 120 }}
+    timeout-minutes: ${{ matrix.part == 'all' && 360 || 60 }}
     steps:
       - uses: actions/checkout@v5
         with: {fetch-depth: 0} # some steps compare with earlier commits
@@ -20,7 +24,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with: {init-shell: none}
       - run: sudo sysctl -ew kernel.apparmor_restrict_unprivileged_userns=0 # the tests in containers need namespaces
-      - run: .ci/run ${{ github.event_name == 'schedule' && 'all' || '' }}
+      - run: .ci/run ${{ matrix.part }}
         env: {CI_STRICT: "1"} # it installs what it needs with sudo, and a check that cannot run fails
 
   test: # the tests that need no redis-server, with the latest Go

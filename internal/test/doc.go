@@ -22,11 +22,13 @@
 //
 // # Environment
 //
-// Tests in virtual time get a new seed in each run, and a failure prints the command that repeats it. These variables
-// change what the tests do. A new one must also be listed in package cleanenv, which removes all others:
+// Tests in virtual time get a new seed in each run, except in .ci/run, and a failure prints the command that repeats it. These
+// variables change what the tests do. A new one must also be listed in package cleanenv, which removes all others:
 //
-//	REDLOCK_LONG_TESTS=1       adds the long tests and gives the others their full size, as in CI
+//	REDLOCK_LONG_TESTS=1       adds the long tests and gives the others their full size (.ci/run long)
 //	REDLOCK_SEED=n             the seed for those tests
+//	REDLOCK_SEEDS_FROM=n       derives their seeds from n and their names, as RAPID_SEED=n does for property tests
+//	REDLOCK_SERVER_TESTS=FILE  gets the name of each test that starts a server
 //	REDLOCK_REQUIRE_SERVERS=1  fails tests instead of skipping them if redis-server is missing, or on Linux TLS or another program
 //	REDIS_SERVER=PATH:PATH     the server binaries to use, even unsupported ones; several mix versions; they get cleanenv's variables
 //	SOAK_FOR=10m               the length of the soak test, and of other tests that keep real servers busy

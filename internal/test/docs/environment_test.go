@@ -2,6 +2,8 @@ package docs
 
 import (
 	"os/exec"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,4 +20,14 @@ func TestNoPublicPackageCleansTheEnvironmentOfUsersTests(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(dependencies), "/fakenode")
 	require.NotContains(t, string(dependencies), cleanenv)
+}
+
+// .ci/run repeats a test on other servers only if the test has told redistest its name. The packages that are left out here are
+// repeated whole.
+func TestATestThatStartsAServerGivesItsName(t *testing.T) {
+	for name, source := range readFiles(t, `_test\.go$`) {
+		if !strings.HasPrefix(name, "bench/") && !strings.HasPrefix(name, "internal/test/redistest/") {
+			require.Empty(t, regexp.MustCompile(`redistest\.(Binary|Start\w*)\(`).FindString(source), "%s: call its ForTest form", name)
+		}
+	}
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/test/need"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -40,16 +39,11 @@ var openers = map[string]func(t *testing.T, addrs ...string) *redlock.Locker{
 
 func TestRealServersASentinelIsCalledASentinel(t *testing.T) {
 	t.Parallel()
-	startReal(t, 1) // skips without redis-server
-	port := redistest.PortForTest(t)
+	binary, port := redistest.BinaryForTest(t), redistest.PortForTest(t)
 	addr := net.JoinHostPort("127.0.0.1", port)
 	config := filepath.Join(t.TempDir(), "sentinel.conf")
 	text := fmt.Sprintf("port %s\nbind 127.0.0.1\ndir %q\nsentinel monitor main 127.0.0.1 1 1\n", port, filepath.Dir(config))
 	require.NoError(t, os.WriteFile(config, []byte(text), 0o600))
-	binary, err := redistest.Binary()
-	if err != nil {
-		need.Missing(t, "real servers", err)
-	}
 	sentinel := exec.CommandContext(t.Context(), binary, config, "--sentinel")
 	require.NoError(t, sentinel.Start())
 	defer func() { _ = sentinel.Process.Kill(); _ = sentinel.Wait() }()

@@ -5,7 +5,6 @@ package powershell
 import (
 	"context"
 	"encoding/json"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -33,11 +32,7 @@ func buildCommand(t *testing.T) string {
 // startNode runs a server on the script's memurai.conf, and waits until it accepts the password.
 func (m *machine) startNode(port, password string) {
 	t := m.t
-	binary, err := redistest.Binary()
-	if err != nil && os.Getenv("REDLOCK_REQUIRE_SERVERS") != "1" {
-		t.Skipf("needs real servers: %v", err)
-	}
-	require.NoError(t, err)
+	binary := redistest.BinaryForTest(t)
 	server := exec.CommandContext(t.Context(), binary, m.path("Program Data/redlock-node-"+port+"/memurai.conf"))
 	require.NoError(t, server.Start())
 	t.Cleanup(func() { _ = server.Wait() }) // it reports that the server was killed

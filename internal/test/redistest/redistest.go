@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"golang.org/x/sync/errgroup"
@@ -99,12 +100,7 @@ func BareForTest(tb testing.TB, n int, config string, args ...string) []*Server 
 
 func forTest(tb testing.TB, servers []*Server, err error) []*Server {
 	tb.Helper()
-	if errors.Is(err, ErrNoServer) && os.Getenv(requireServers) != "1" {
-		tb.Skipf("needs real servers: %v", err)
-	}
-	if err != nil {
-		tb.Fatal(err)
-	}
+	enlist(tb, err)
 	tb.Cleanup(func() {
 		if tb.Failed() {
 			for _, server := range servers {
@@ -116,6 +112,31 @@ func forTest(tb testing.TB, servers []*Server, err error) []*Server {
 		}
 	})
 	return servers
+}
+
+// BinaryForTest is [Binary] for a test that starts the program itself. It skips or fails the test like ForTest.
+func BinaryForTest(tb testing.TB) string {
+	tb.Helper()
+	binary, err := Binary()
+	enlist(tb, err)
+	return binary
+}
+
+// enlist ends a test that could not get its servers. Otherwise it adds the test to the file that REDLOCK_SERVER_TESTS names, from
+// which .ci/run learns what to repeat on other servers.
+func enlist(tb testing.TB, err error) {
+	tb.Helper()
+	if errors.Is(err, ErrNoServer) && os.Getenv(requireServers) != "1" {
+		tb.Skipf("needs real servers: %v", err)
+	}
+	must(tb, err)
+	if path := os.Getenv("REDLOCK_SERVER_TESTS"); path != "" {
+		file, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+		must(tb, err)
+		test, _, _ := strings.Cut(tb.Name(), "/")
+		_, err = fmt.Fprintln(file, test)
+		must(tb, errors.Join(err, file.Close()))
+	}
 }
 
 // PauseForTest is Pause for tests. It skips the test if servers cannot be paused here. It fails the

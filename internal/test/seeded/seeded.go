@@ -1,11 +1,13 @@
 // Package seeded runs a test in virtual time with a seed, and prints how to repeat it if it fails.
 //
-// Each run has a new seed, so go test -count tries many. REDLOCK_SEED chooses one. It does not fix the order of
-// goroutines that wake at the same instant, which the Go runtime draws, so the printed command runs ten times.
+// Each run has a new seed, so go test -count tries many. REDLOCK_SEED chooses one, and REDLOCK_SEEDS_FROM a sequence. A seed
+// does not fix the order of goroutines that wake at the same instant, which the Go runtime draws, so the printed command runs
+// ten times.
 package seeded
 
 import (
 	"fmt"
+	"hash/fnv"
 	"math/rand/v2"
 	"os"
 	"regexp"
@@ -14,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 )
@@ -23,7 +26,7 @@ const variable = "REDLOCK_SEED"
 // Test is synctest.Test with random numbers that can be repeated.
 func Test(t *testing.T, test func(t *testing.T, dice *Dice)) {
 	t.Helper()
-	seed := rand.Uint64()
+	seed := nextSeed(t.Name())
 	if text := os.Getenv(variable); text != "" {
 		var err error
 		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
@@ -38,6 +41,20 @@ func Test(t *testing.T, test func(t *testing.T, dice *Dice)) {
 	}()
 	synctest.Test(t, func(t *testing.T) { test(t, newDice(seed)) })
 	passed = true
+}
+
+var runs sync.Map // of each test's name, as *atomic.Int64
+
+// nextSeed returns a random seed, unless REDLOCK_SEEDS_FROM is set. Even then, a test that loops over seeds gets another each time.
+func nextSeed(test string) uint64 {
+	from := os.Getenv("REDLOCK_SEEDS_FROM")
+	if from == "" {
+		return rand.Uint64()
+	}
+	count, _ := runs.LoadOrStore(test, new(atomic.Int64))
+	hash := fnv.New64a()
+	_, _ = fmt.Fprint(hash, from, " ", count.(*atomic.Int64).Add(1), " ", test) // a hash takes every write
+	return hash.Sum64()
 }
 
 // replay returns the command that repeats a test with its seed.
