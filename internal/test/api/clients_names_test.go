@@ -256,6 +256,18 @@ func TestCheckOfNamesLeavesTheLocksKeyAloneAndRefusesNoClientThatRenamesNothing(
 			}
 			return next(ctx, cmds)
 		})),
+		"it retries with another ctx": withHooks(hook.Single(func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
+			if err := next(ctx, cmds); !errors.Is(err, context.Canceled) {
+				return err
+			}
+			return next(context.WithoutCancel(ctx), cmds)
+		})),
+		"it admits only known keys": withHooks(hook.Single(func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
+			if cmds[0].Name() == "set" && cmds[0].Args()[1] != "orders" {
+				return errors.New("unknown key")
+			}
+			return next(ctx, cmds)
+		})),
 		"it forbids EVAL": withHooks(hook.Pipeline(func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
 			if slices.ContainsFunc(cmds, func(cmd redis.Cmder) bool { return cmd.Name() == "eval" }) {
 				return errors.New("use EVALSHA")

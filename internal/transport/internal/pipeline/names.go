@@ -92,10 +92,7 @@ func compareNames(ctx context.Context, client redis.Cmdable, key, stored string)
 	theirs, wasSent, err := trySetNX(ctx, client, key+trialSuffix)
 	if wasSent {
 		key += trialSuffix
-	} else if err == nil {
-		theirs, _, err = trySetNX(ctx, client, key)
-	}
-	if err != nil {
+	} else if theirs, _, err = trySetNX(ctx, client, key); err != nil { // also after an error: a hook may admit only known keys
 		return err
 	}
 	script := NamesScript.Trial(key)
@@ -167,10 +164,10 @@ func trySetNX(ctx context.Context, client redis.Cmdable, key string) (cmd *redis
 	dry := newDryRun(ctx)
 	cmd = client.SetNX(dry, key, "", time.Millisecond)
 	switch err := cmd.Err(); { // with an asynchronous AutoPipeliner, only Err waits for the hooks
+	case err == nil, wire.IsReply(err): // a hook may have tried again with another ctx
+		return cmd, true, nil
 	case dry.hasReachedPool.Load():
 		return cmd, false, nil
-	case err == nil, wire.IsReply(err):
-		return cmd, true, nil
 	default:
 		return nil, false, err
 	}
