@@ -51,7 +51,7 @@ func TestClusterDelaysNoCallForAnotherShardWhileOneIsStopped(t *testing.T) {
 			assert.NoError(t, err, way)
 		})
 		working.Go(func() {
-			for range 100 { // for long enough to meet the discoveries that the silence causes
+			for range 100 {
 				time.Sleep(20 * time.Millisecond)
 				k, err := l.TryAcquire(t.Context(), unused(healthy), ampleTTL)
 				assert.NoError(t, errors.Join(err, k.Renew(t.Context(), ampleTTL), k.Release(t.Context())), way)
