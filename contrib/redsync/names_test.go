@@ -55,6 +55,6 @@ func TestAClientsNamesAreNotCheckedAgainAfterARest(t *testing.T) {
 			require.NoError(t, cycle(over(t, client).NewMutex("job")))
 			time.Sleep(time.Minute)
 		}
-		require.EqualValues(t, 1, checks.Load())
+		require.EqualValues(t, 2, checks.Load(), "one check tries a side key, and then the lock's key")
 	})
 }
