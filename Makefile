@@ -21,13 +21,13 @@ lint:
 test:
 	go test ./...
 
-# The race detector on the core of the library. `.ci/run race race_rest` has all packages.
+# The race detector on the core of the library. `.ci/run race` has all packages.
 race:
 	go test -race . ./redlocktest ./internal/lock/... ./internal/transport/...
 
 # All tests of the adapters, also the long ones, on real servers.
 contrib:
-	@.ci/run contrib
+	@.ci/run contrib_long
 
 # All tests as Windows programs, under wine, on real servers of this machine.
 windows:
