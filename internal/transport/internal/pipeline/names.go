@@ -90,7 +90,7 @@ func compareNames(ctx context.Context, client redis.Cmdable, key, stored string)
 
 	// A SetNX that gets sent must not take the lock's key, and a wrapper may replace any TTL that would make it harmless.
 	theirs, wasSent, err := trySetNX(ctx, client, key+trialSuffix)
-	if wasSent {
+	if err == nil && wasSent {
 		key += trialSuffix
 	} else if theirs, _, err = trySetNX(ctx, client, key); err != nil { // also after an error: a hook may admit only known keys
 		return err
