@@ -41,7 +41,17 @@ func TestClusterDelaysNoCallForAnotherShardWhileOneIsStopped(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
-	lockers := openEachWay(t, cluster, redlock.WithNodeTimeout(2*soon))
+	const limit = 2 * soon
+	timeout := redlock.WithNodeTimeout(limit)
+	lockers := openEachWay(t, cluster, timeout)
+	lockers["wrapper"] = deployment{func() redis.UniversalClient { // an acquire asks this client, which must not give up sooner
+		options := cluster.Options()
+		options.ReadTimeout = limit
+		return wrapper{redis.NewClusterClient(options)}
+	}}.open(t, timeout)
+	for i := range redistest.Primaries {
+		require.NoError(t, take(t, lockers["wrapper"], unused(tagOn(cluster, i))).Release(t.Context()))
+	}
 	stopped, healthy := tagOn(cluster, 0), tagOn(cluster, 1)
 	cluster.Primary(0).PauseForTest(t)
 	var waiting, working sync.WaitGroup
