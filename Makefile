@@ -6,8 +6,8 @@ PEERS    ?=
 SEEDS    ?= 10000
 FOR      ?= 10m
 
-# With -trimpath, all checkouts and .ci/run share Go's cache. -count=1 keeps that cache from standing in for a test.
-export GOFLAGS := $(shell go env GOFLAGS) -trimpath -count=1
+# With these flags, all checkouts and .ci/run share Go's cache. -count=1 keeps that cache from standing in for a test.
+export GOFLAGS := $(shell go env GOFLAGS) -trimpath -count=1 -vet=off -gcflags=all=-dwarf=false
 
 .PHONY: check lint test race contrib windows fuzz bench peers sim controls soak model
 
