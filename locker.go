@@ -93,9 +93,10 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 // from their pool. Their hooks must not name keys by a value in the ctx. First read about their [settings and limits].
 //
 // If the Locker sends or asks through a client, the first acquire checks that the client's own SetNX and the Locker's commands give
-// its key the same name. Hooks and a Limiter see that as two SETs and a pipeline that are cancelled unsent. If a hook replaces the
-// ctx, the check is sent, and stores key:redlock-trial for a millisecond. If the names differ, the node grants no lock, and if that
-// leaves no quorum, acquires fail with ErrNoQuorum instead of waiting. So add all hooks before the first lock.
+// its key the same name. Hooks and a Limiter see that as two SETs and a pipeline that are cancelled unsent. Behind an
+// AutoPipeliner, or a hook that replaces the ctx, the check is sent, and stores key:redlock-trial for a millisecond. It stores the
+// key itself if such a hook refuses that name, or replaces the ctx only sometimes. If the names differ, the node grants no lock, and
+// if that leaves no quorum, acquires fail with ErrNoQuorum instead of waiting. So add all hooks before the first lock.
 //
 // A dialer's connections must honour deadlines, or a dead one keeps its node down.
 // A panic in a dialer or provider is an error of its node, unless a Ring or a ClusterClient with hooks runs that code

@@ -268,6 +268,7 @@ func TestCheckOfNamesLeavesTheLocksKeyAloneAndRefusesNoClientThatRenamesNothing(
 			}
 			return next(ctx, cmds)
 		})),
+		"it replaces the ctx, and fails once": withHooks(hook.Single(failsFirstSET()), hook.Single(replacesCtx)),
 		"it forbids EVAL": withHooks(hook.Pipeline(func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
 			if slices.ContainsFunc(cmds, func(cmd redis.Cmder) bool { return cmd.Name() == "eval" }) {
 				return errors.New("use EVALSHA")
@@ -288,6 +289,31 @@ func TestCheckOfNamesLeavesTheLocksKeyAloneAndRefusesNoClientThatRenamesNothing(
 			})
 		})
 	}
+}
+
+func failsFirstSET() func(context.Context, []redis.Cmder, redis.ProcessPipelineHook) error {
+	var hasFailed atomic.Bool
+	return func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
+		if cmds[0].Name() == "set" && !hasFailed.Swap(true) {
+			return errors.New("too many requests")
+		}
+		return next(ctx, cmds)
+	}
+}
+
+func TestCheckOfNamesTellsOfAHookThatPanicsAfterTheDryRun(t *testing.T) {
+	panics := hook.Pipeline(func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
+		err := next(ctx, cmds)
+		if errors.Is(err, context.Canceled) {
+			panic("a planted bug")
+		}
+		return err
+	})
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		_, err := openDressed(w, 1, withHooks(panics)).TryAcquire(t.Context(), "orders", time.Minute)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		require.ErrorContains(t, err, "a planted bug")
+	})
 }
 
 func TestAPassingErrorDoesNotTakeEVALOutOfTheCheckOfNames(t *testing.T) {

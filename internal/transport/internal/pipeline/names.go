@@ -90,6 +90,9 @@ func compareNames(ctx context.Context, client redis.Cmdable, key, stored string)
 
 	// A SetNX that gets sent must not take the lock's key, and a wrapper may replace any TTL that would make it harmless.
 	theirs, wasSent, err := trySetNX(ctx, client, key+trialSuffix)
+	if err != nil { // a passing error must not be taken for a hook's refusal of that key
+		theirs, wasSent, err = trySetNX(ctx, client, key+trialSuffix)
+	}
 	if err == nil && wasSent {
 		key += trialSuffix
 	} else if theirs, _, err = trySetNX(ctx, client, key); err != nil { // also after an error: a hook may admit only known keys
@@ -177,7 +180,7 @@ func trySetNX(ctx context.Context, client redis.Cmdable, key string) (cmd *redis
 func tryPipeline(ctx context.Context, client Client, commands [][]any) (hooked []Command, _ error) {
 	dry := newDryRun(ctx)
 	_, _, err := Run(dry, client, commands, func(_ context.Context, _ [][]any, sent []Command) { hooked = sent })
-	if err != nil && !dry.hasReachedPool.Load() {
+	if err != nil && (hooked == nil || !dry.hasReachedPool.Load()) { // hooked is nil if a hook has panicked
 		return nil, err
 	}
 	return hooked, nil
