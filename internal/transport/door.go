@@ -73,5 +73,6 @@ type Sentinels interface {
 	Err() error                               // why no Sentinel names the primary, or nil if one does or may still do so
 	Delay() error                             // for which Sentinels the node is waiting, or nil
 	Tenure() (atLeast time.Duration, ok bool) // how long ago the latest failover was, if one is known
+	Epoch() int64                             // the config-epoch of that failover; not positive if none is known
 	Try(ctx context.Context) []SentinelTrial  // asks each Sentinel in the URL for the primary, on a new connection
 }

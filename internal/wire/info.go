@@ -1,9 +1,11 @@
 package wire
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // InfoField returns the last value of a field in a reply to INFO, or "".
@@ -51,6 +53,13 @@ const IntactKey = GreetingKey + "-intact"
 
 // FailoverKey follows the prefix in the key with the record of a server's promotion. In a Cluster, a number may follow.
 const FailoverKey = GreetingKey + "-failover"
+
+// StampKey follows the prefix in the key whose age dates the Sentinels' failover with this config-epoch, to the server with this
+// [Identity.Code]. It is stored empty, with a TTL of [StampLife].
+func StampKey(code string, epoch int64) string { return fmt.Sprintf("%s-%s-%d", FailoverKey, code, epoch) }
+
+// StampLife is far longer than [Oldest], so that a stamp whose TTL a script has capped looks older than any server.
+const StampLife = 3650 * 24 * time.Hour
 
 // RunName names one run of one server, or is "" without a run_id. That alone would not do, because servers without
 // a source of random numbers, as Redis 5 for Windows, draw it from a few thousand values. ElastiCache Serverless

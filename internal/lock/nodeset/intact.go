@@ -26,7 +26,7 @@ type reading struct {
 }
 
 // ReadDeclarations is for a call that the guard has refused. It asks the nodes that are too young to vote on r whether their operator
-// has declared them intact, and waits for at most a round. An error declares nothing.
+// has declared them intact, and reads their stamps (stamp.go). It waits for at most a round. An error declares nothing.
 func (s *Set) ReadDeclarations(ctx context.Context, r guard.Request) {
 	var answers []<-chan struct{}
 	for i, n := range s.nodes {
@@ -56,6 +56,7 @@ func (s *Set) readDeclaration(n *Node) <-chan struct{} {
 	r.mu.Unlock()
 
 	n.RefreshRole() // a primary gets another code when its first replica connects, as it does just after a restart
+	s.readStamp(n)  // it is answered first, so the callers that wait for the declaration wait for both
 	n.Query([]any{"get", s.IntactKey()}, s.Pulse.Now(), func(reply wire.Value, _ bool, err error) {
 		s.Guard.Declare(n.Index, reply.Text)
 		r.mu.Lock()

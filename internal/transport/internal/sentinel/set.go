@@ -88,6 +88,16 @@ func (s *Set) Tenure() (atLeast time.Duration, ok bool) {
 	return clock.Now().Ago(*s.primary.began), true
 }
 
+// Epoch returns the highest config-epoch with which a Sentinel has named the primary. It is not positive if no failover is known.
+func (s *Set) Epoch() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.primary == nil {
+		return unknown
+	}
+	return s.primary.known.epoch
+}
+
 // Close ends the connections to the Sentinels, and waits for their goroutines. It always returns nil.
 func (s *Set) Close() error {
 	s.cancel()
