@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -90,6 +91,27 @@ func (l *Locker) announcePause(r guard.Request, left time.Duration) {
 	}
 	// This is logged even without WithLogger, because a test that seems to hang has no other clue.
 	shieldedLogger(cmp.Or(l.cfg.logger, slog.Default())).Warn(fmt.Sprintf("redlock: new locks must wait %v, %s", clock.Rounded(left), until))
+}
+
+// warnedOfEviction has the names of the nodes of which slog.Default has been told. The redsync adapter opens a new Locker after
+// each rest, and would otherwise repeat the warning.
+var warnedOfEviction sync.Map
+
+// warnOfEviction logs even without WithLogger, because locks work on a cache until it is full, perhaps weeks later.
+func (l *Locker) warnOfEviction(node string) {
+	log := l.cfg.logger
+	if log == nil {
+		if _, hasWarned := warnedOfEviction.LoadOrStore(node, true); hasWarned || l.cfg.isQuiet {
+			return
+		}
+		log = slog.Default()
+	}
+	l.observer.reporting.Add(1)
+	go func() { // the caller reads the node's replies, and a full pipe behind the log must not stop that
+		defer l.observer.reporting.Add(-1)
+		shieldedLogger(log).Warn("redlock: node may evict keys, so it will grant no locks once it is 90 % full: "+
+			"give locks a server with maxmemory-policy noeviction", "node", node)
+	}()
 }
 
 // logPause is called after an attempt has found no quorum. It logs each pause once, because the nodes are up meanwhile, and the
@@ -203,8 +225,8 @@ func (c *waitingCall) explainWait(e *QuorumError, f *lease.Failure) {
 		e.class, e.owner = ErrHeld, fmt.Sprintf("this process, with a lock that is %v old", clock.Rounded(l.nodes.Now().Since(start)))
 		e.cure = phrase.OwnLock
 	case e.cause != nil, e.metData:
-	case e.class == ErrNoQuorum && e.lasts == 0: // a longer wait does not mend a wrong password
-	case hasDeadline && time.Until(deadline) < e.lasts: // nor does it move ctx's deadline past the pause
+	case e.class == ErrNoQuorum && e.PauseLeft == 0: // a longer wait does not mend a wrong password
+	case hasDeadline && time.Until(deadline) < e.PauseLeft: // nor does it move ctx's deadline past the pause
 	case q.minHold > 0, wire.IsReleased(holder): // a call that outwaits a hold repeats the work
 	case e.isForeign:
 		e.cure = fmt.Errorf("if it is a lock, %w", phrase.AllowMore)

@@ -31,7 +31,7 @@ func init() {
 	}
 	dropin.PauseLeft = func(err error) time.Duration {
 		if e, ok := errors.AsType[*QuorumError](err); ok {
-			return e.lasts
+			return e.PauseLeft
 		}
 		return 0
 	}
@@ -41,6 +41,7 @@ func init() {
 	}
 	dropin.IsFinal = isFinal
 	dropin.Value = func(value string) any { return AcquireOption(func(c *acquireConfig) { c.value = &value }) }
+	dropin.RenewOnce = func(ctx context.Context, lock any, ttl time.Duration) error { return lock.(*Lock).renew(ctx, ttl, 0) }
 	dropin.LeaveLine = func(lock any) { lock.(*Lock).lease.LeaveLines() }
 	dropin.HadGap = func(lock any) bool { return !lock.(*Lock).isZero() && lock.(*Lock).lease.HadGap() }
 	dropin.OldestAges = func(locker any) (leader, other time.Duration) { return locker.(*Locker).leases.OldestAges() }

@@ -116,12 +116,15 @@ type QuorumError struct {
 	TTL                      time.Duration // asked for; 0 for inspect and ping, and for release without MinHold
 	Nodes                    []NodeError   // one per configured node, in their order; nil if no node was asked
 
-	prefix string        // what the nodes have before each of Keys
-	owner  string        // of the lock that was in the way; "" if it is not known
-	lasts  time.Duration // how long the restart guard leaves no quorum
-	advice error         // on that pause; set if lasts is
-	class  error         // ErrHeld, ErrNoQuorum, ErrLost …
-	cause  error         // why the call ended before the votes decided: the ctx error, ErrClosed, …; may be nil
+	// PauseLeft is how much longer the restart guard left no quorum when an acquire failed, and 0 after any other failure. Use it
+	// to requeue work, or for a Retry-After header. An operator can end a pause sooner, and another restart prolongs it.
+	PauseLeft time.Duration
+
+	prefix string // what the nodes have before each of Keys
+	owner  string // of the lock that was in the way; "" if it is not known
+	advice error  // on the pause; nil if PauseLeft is 0
+	class  error  // ErrHeld, ErrNoQuorum, ErrLost …
+	cause  error  // why the call ended before the votes decided: the ctx error, ErrClosed, …; may be nil
 
 	waited    bool     // the call has waited, and has now given up
 	cure      error    // what may help a call that has used up its time to wait; nil if nothing is known to
@@ -218,13 +221,13 @@ func (l *Locker) requestError(q *request, f *lease.Failure) *QuorumError {
 		return e
 	}
 	now := l.nodes.Now()
-	if e.lasts = l.nodes.QuorumIn(q.forGuard(), now); e.lasts > 0 && !l.isOnlyFlushed(q.forGuard()) {
-		e.advice = l.adviceOnPause(q.forGuard(), e.lasts)
+	if e.PauseLeft = l.nodes.QuorumIn(q.forGuard(), now); e.PauseLeft > 0 && !l.isOnlyFlushed(q.forGuard()) {
+		e.advice = l.adviceOnPause(q.forGuard(), e.PauseLeft)
 	}
 	for i, n := range e.Nodes {
 		_, wasYoung := errors.AsType[guard.WithheldError](n.Err)
 		standing := l.nodes.Guard.Judge(i, q.forGuard(), now)
-		if wasYoung || e.lasts > 0 && standing.IsWithheld() && l.isOutdated(n.Err, i) {
+		if wasYoung || e.PauseLeft > 0 && standing.IsWithheld() && l.isOutdated(n.Err, i) {
 			why := cmp.Or[error](standing.Err(), guard.WithheldError{Reason: errWasWithheld})
 			if refusal := l.nodes.Node(i).Refusal(); refusal != nil && standing.IsWithheld() { // it may outlast the pause
 				why = guard.WithheldError{Reason: fmt.Errorf("%w, and it has refused the latest locks: %w", why, refusal)}
@@ -308,8 +311,8 @@ func (e *QuorumError) held() string {
 func (e *QuorumError) noQuorum() string {
 	text := ErrNoQuorum.Error()
 	switch {
-	case e.lasts > 0:
-		text += fmt.Sprintf(" for another %v", clock.Rounded(e.lasts))
+	case e.PauseLeft > 0:
+		text += fmt.Sprintf(" for another %v", clock.Rounded(e.PauseLeft))
 	case e.Granted >= e.Quorum: // the cause has overruled the votes
 		return ""
 	}

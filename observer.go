@@ -160,7 +160,7 @@ func (o *observer) LockLost(ctx context.Context, key string, err error) {
 	}()
 }
 
-// awaitReports waits until all losses so far have been reported. It needs a limit, because a reporter may call Close.
+// awaitReports waits until all losses and warnings so far have been reported. It needs a limit, because a reporter may call Close.
 func (o *observer) awaitReports(limit time.Time) {
 	for o.reporting.Load() > 0 && time.Now().Before(limit) {
 		time.Sleep(min(time.Millisecond, time.Until(limit)))
@@ -182,6 +182,7 @@ func (l *Locker) hooksOf(n *nodeset.Node) (h nodeset.Hooks) {
 			o.log.Warn("redlock: node restarted: it may have lost keys", "node", n.Name)
 		}
 	}
+	h.MayEvict = func() { l.warnOfEviction(n.Name) }
 	h.Emptied = func() { l.leases.Look(n) }
 	h.Down = func() { l.lines.WakeAll(n.Index) }
 	h.Changed = func(err error, down time.Duration) {

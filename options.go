@@ -47,6 +47,7 @@ type config struct {
 	intactLine     func(codes []string) string // replaces the line for redis-cli in advice; only the command sets it
 	longerPause    time.Duration               // is added to the limit of the first wait; only the command sets it
 	loneCalls      int32                       // in a row, after which a single node lends its connection; only tests change it
+	isQuiet        bool                        // slog.Default gets no warning of eviction; only the tools set it
 	isAdapter      bool                        // see dropin.go
 	nilArgument    string                      // the option that was given a nil pointer
 
@@ -256,7 +257,8 @@ func WithTrace(t *Trace) Option {
 
 // WithLogger logs lost locks, unconfirmed releases, lost time and changes in the state of the nodes. Calls that succeed
 // are not logged, apart from the first wait of [GuardAuto]. "node down" is logged once for each cause of an outage, and
-// "node up" at most once in 5 s, so a node that flaps adds few lines.
+// "node up" at most once in 5 s, so a node that flaps adds few lines. A node that may evict keys gets one warning. Without
+// WithLogger, that warning and the first wait go to slog.Default.
 //
 // A handler that blocks, as on a full pipe, keeps a node down until it returns. Keys are then not restored after a
 // restart of all nodes, so their locks are lost.

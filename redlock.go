@@ -142,7 +142,10 @@ func (l *Locker) runRound(
 // quorum still held it, and ends with ctx or its [time limits]. Nodes that lost the key get it back one round trip later.
 // ttl has the limits of [Locker.TryAcquire], and [MaxHold] shortens it.
 //
-// [Lock.Until] is then start + ttl − drift, where start is the first send of this renewal. It is earlier if a previous
+// If too many nodes are silent or fail, Renew tries again, so that a short stall costs no lock. It does so for at most 3 s, a quarter of
+// [Lock.Validity] and a quarter of ttl, and not at all if the lock's previous renewal has failed.
+//
+// [Lock.Until] is then start + ttl − drift, where start is when the successful try was sent. It is earlier if a previous
 // renewal with a shorter TTL was cut off and may still arrive. A failed renewal never moves Until later, but a shorter ttl
 // moves it earlier immediately, because the nodes may have it before they answer.
 //
@@ -153,6 +156,11 @@ func (l *Locker) runRound(
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func (k *Lock) Renew(ctx context.Context, ttl time.Duration) error {
+	return k.renew(ctx, ttl, lease.MaxPatience)
+}
+
+// renew is Renew with another limit than 3 s. With a patience of 0, it tries once.
+func (k *Lock) renew(ctx context.Context, ttl, patience time.Duration) error {
 	if k.isZero() {
 		return errNoLock
 	}
@@ -160,7 +168,7 @@ func (k *Lock) Renew(ctx context.Context, ttl time.Duration) error {
 	if err != nil {
 		return err
 	}
-	return k.lease.Renew(ctx, ttl)
+	return k.lease.Renew(ctx, ttl, patience)
 }
 
 // Release ends the lock immediately, and then deletes the token on all nodes that may have it, after all earlier

@@ -142,7 +142,7 @@ func (l *Locker) takeOver(ctx context.Context, q *request, token string, begin c
 			if grants.Outlast {
 				// This may shorten the TTL, so the lock was taken over even if it ends meanwhile: after an
 				// error the former holder would go on.
-				_ = k.Renew(ctx, q.ttl)
+				_ = k.renew(ctx, q.ttl, 0)
 			}
 			return k, nil
 		}

@@ -21,6 +21,7 @@ func init() {
 	seam.OnPause = func(tell seam.TellPause) any { return Option(func(c *config) { c.onPause = tell }) }
 	seam.WithIntactLine = func(line func([]string) string) any { return Option(func(c *config) { c.intactLine = line }) }
 	seam.WithLongerPause = Option(func(c *config) { c.longerPause = 40 * time.Second })
+	seam.Quiet = Option(func(c *config) { c.isQuiet = true })
 	seam.Scripts = scripts
 	seam.WithClocks = func(now func() clock.Instant, wallClock func() time.Time) any {
 		return Option(func(c *config) { c.now, c.wallClock = now, wallClock })

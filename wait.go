@@ -94,6 +94,6 @@ func (c *waitingCall) Report(reason *lease.Failure, waitsOutPause bool) {
 	s := shield{name: "OnWait", log: l.cfg.logger} // a panic would leave the local queue blocked
 	defer s.catch()
 	e := l.requestError(&c.request, reason.After(l.nodes.Now().Since(c.request.call.Since)))
-	e.isAwaited = e.lasts > 0 && waitsOutPause
+	e.isAwaited = e.PauseLeft > 0 && waitsOutPause
 	c.request.onWait(e)
 }

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"math"
 	"net/http"
 	"os"
 	"os/signal"
@@ -45,6 +46,7 @@ func main() {
 		if err != nil {
 			log.Printf("order %q: %v", r.PathValue("order"), err)
 		}
+		adviseRetry(w.Header(), err)
 		status, text := answer(err)
 		w.WriteHeader(status)
 		_, _ = fmt.Fprintln(w, text) // the client may have hung up
@@ -105,6 +107,14 @@ func answer(err error) (status int, text string) {
 		return 500, "may have been charged: check before you retry"
 	default: // the function has failed, or the call ended before it asked the nodes
 		return 500, "failed"
+	}
+}
+
+// adviseRetry tells the client when locks can be had again, if Redis has just restarted or failed over.
+func adviseRetry(header http.Header, err error) {
+	failure, ok := errors.AsType[*redlock.QuorumError](err)
+	if ok && failure.PauseLeft > 0 {
+		header.Set("Retry-After", fmt.Sprint(int(math.Ceil(failure.PauseLeft.Seconds()))))
 	}
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"net/http"
 	"os"
 	"regexp"
 	"slices"
@@ -174,5 +175,26 @@ func TestAClientThatHangsUpDuringAPauseIsNotCharged(t *testing.T) {
 
 		require.NoError(t, pay(t.Context(), locker, &p, "anna", "4711"), "a patient client waits for the end of the pause")
 		require.Equal(t, 1, p.charges)
+	})
+}
+
+func TestAClientThatRetriesWhenItIsToldToIsCharged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes, header := redlocktest.Nodes(t, 1), make(http.Header)
+		locker := nodes.Locker()
+		var p purchase
+		require.NoError(t, locker.Ping(t.Context()))
+		nodes.Stop()
+		adviseRetry(header, pay(t.Context(), locker, &p, "anna", "4711"))
+		require.Empty(t, header, "the end of an outage is unknown")
+
+		nodes.Start()
+		time.Sleep(5 * time.Second)
+		adviseRetry(header, pay(t.Context(), locker, &p, "anna", "4711"))
+		wait, err := time.ParseDuration(header.Get("Retry-After") + "s")
+		require.NoError(t, err)
+		require.InDelta(t, 16, wait.Seconds(), 2, "the rest of the TTL")
+		time.Sleep(wait)
+		require.NoError(t, pay(t.Context(), locker, &p, "anna", "4711"))
 	})
 }

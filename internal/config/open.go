@@ -25,7 +25,7 @@ func (s Settings) Open(opts ...redlock.Option) (*redlock.Locker, error) {
 	if !known {
 		return nil, &Error{fmt.Errorf("%s: takes auto, strict, brief or off", s.Where("restart-guard"))}
 	}
-	opts = append(opts, redlock.WithKeyPrefix(s.Prefix), redlock.WithRestartGuard(guard))
+	opts = append(opts, redlock.WithKeyPrefix(s.Prefix), redlock.WithRestartGuard(guard), seam.Quiet.(redlock.Option))
 	if s.NodeTimeout != 0 {
 		opts = append(opts, redlock.WithNodeTimeout(s.NodeTimeout))
 	}

@@ -1,6 +1,6 @@
 // Package dropin gives contrib/redsync what it needs to behave like redsync, and what no other caller should use.
 // contrib/redlockgocron uses it to tell a first wait for young nodes from an outage, and the two exporters of metrics use it
-// to read the held locks.
+// to read the held locks. The command shares RenewOnce.
 // Package redlock sets the variables when it is initialized. Because it imports this package, its types appear here
 // as any.
 //
@@ -48,6 +48,9 @@ var (
 	// Release deletes key on the nodes of a *redlock.Locker where it holds value, like the Release of a lock with
 	// this TTL.
 	Release func(ctx context.Context, locker any, key, value string, ttl time.Duration, mayRepeat bool) error
+
+	// RenewOnce is the Renew of a *redlock.Lock without further tries, for a caller that can do without the renewal.
+	RenewOnce func(ctx context.Context, lock any, ttl time.Duration) error
 
 	// LeaveLine stops the callers of a Locker from queueing behind its *redlock.Lock, which stays held.
 	LeaveLine func(lock any)

@@ -47,6 +47,9 @@ var (
 	// on the goroutine of the first such call.
 	OnPause func(tell TellPause) any
 
+	// Quiet is the redlock.Option that omits the warning of eviction, which cron would mail after each run. The command check gives it.
+	Quiet any
+
 	// WithLongerPause is the redlock.Option with which a new Locker also waits out the TTL that we advise for a job on a Cluster.
 	WithLongerPause any
 

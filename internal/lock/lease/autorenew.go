@@ -52,7 +52,7 @@ func (l *Lease) autoRenew() {
 	l.mu.Unlock()
 
 	begin := l.nodes.Pulse.Now()
-	result := l.renew(values, ttl)
+	result := l.renew(values, ttl, 0)      // the pacer admits the next try
 	elapsed := l.nodes.Pulse.Now() - begin // fewer renewals at a time would not shorten the scheduling delays of a busy process
 	l.table.renewals.Done(pacer.Ending{
 		Start: now, Elapsed: elapsed, Timeout: l.nodes.TimeoutFor(ttl),

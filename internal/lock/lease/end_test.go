@@ -42,7 +42,7 @@ func TestALockEndsThoughTheMachineSleepsThroughItsEnd(t *testing.T) {
 			*now = clock.At(now.Time().Add(monotonic), 2*time.Hour-monotonic)
 			require.Zero(t, l.Validity())
 			require.ErrorIs(t, l.Err(), ErrLost)
-			require.ErrorIs(t, l.Renew(t.Context(), time.Minute), ErrLost)
+			require.ErrorIs(t, l.Renew(t.Context(), time.Minute, 0), ErrLost)
 			require.Zero(t, l.nodes.Node(0).Stats().Queued)
 		}
 	})

@@ -15,7 +15,7 @@ func TestDriftWithinTheAllowanceIsNotLostTime(t *testing.T) {
 		l := w.Hold("orders", 10*time.Second)
 		time.Sleep(5 * time.Second)
 		w.Nodes[0].Server().FastForward(45 * time.Millisecond)
-		require.NoError(t, l.Renew(t.Context(), 10*time.Second))
+		require.NoError(t, l.Renew(t.Context(), 10*time.Second, 0))
 		time.Sleep(time.Millisecond)
 		require.Zero(t, l.nodes.Node(0).LostTime())
 		l.table.mu.Lock()

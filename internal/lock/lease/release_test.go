@@ -32,7 +32,7 @@ func TestAReleaseGoesWhereACutOffRenewalMayStillArrive(t *testing.T) {
 		l := w.Hold("orders", 30*time.Second)
 		time.Sleep(time.Millisecond)
 		w.Nodes[2].Hang()
-		require.NoError(t, l.Renew(t.Context(), 30*time.Second)) // cut off on node 2
+		require.NoError(t, l.Renew(t.Context(), 30*time.Second, 0)) // cut off on node 2
 		time.Sleep(time.Second)
 		require.NoError(t, w.Nodes[2].Server().Set("orders", "someone"))
 		l.mu.Lock()

@@ -39,14 +39,21 @@ type renewalState struct {
 	done     chan struct{} // closed when the running renewal ends; nil if no caller is waiting
 }
 
+// MaxPatience is the longest stall that a caller's renewal outlasts. go-redis waits as long for a reply, so programs that come
+// from other lock libraries count on it.
+const MaxPatience = 3 * time.Second
+
+// A growing pause separates the tries of a renewal, because a node that is down fails each of them at once.
+const leastPause, mostPause = 25 * time.Millisecond, 200 * time.Millisecond
+
 // Renew sets the TTL to ttl on the nodes that have the token, and moves Until if a quorum has confirmed the TTL. If
-// refusals rule out a quorum, the lease is lost; after other failures it stays held. redlock.Lock.Renew has the whole
-// contract.
-func (l *Lease) Renew(ctx context.Context, ttl time.Duration) error {
+// refusals rule out a quorum, the lease is lost; after other failures it stays held, and Renew tries again for up to
+// patience. redlock.Lock.Renew has the whole contract.
+func (l *Lease) Renew(ctx context.Context, ttl, patience time.Duration) error {
 	if err := l.awaitTurn(ctx); err != nil {
 		return err
 	}
-	result := l.renew(ctx, ttl)
+	result := l.renew(ctx, ttl, l.limitPatience(patience, ttl))
 	l.table.cfg.Observer.RenewalDone(ctx, result)
 	return result.Err
 }
@@ -81,23 +88,27 @@ func (l *Lease) awaitTurn(ctx context.Context) error {
 	}
 }
 
-// renew runs rounds until a round is won, a lost round is not worth repeating, or the node timeout is over. The
-// caller has set l.renewal.running, and renew clears it.
-func (l *Lease) renew(ctx context.Context, ttl time.Duration) Renewal {
+// limitPatience leaves the holder most of its validity for stopping its work. It returns 0 after a failed renewal, or a
+// loop that renews before each row would wait that long for every row of an outage.
+func (l *Lease) limitPatience(patience, ttl time.Duration) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.renewal.failures > 0 {
+		return 0
+	}
+	return min(patience, ttl/4, l.until.Left(l.nodes.Now())/4)
+}
+
+// renew makes one try, and further tries that end within patience. The caller has set l.renewal.running, and renew clears it.
+func (l *Lease) renew(ctx context.Context, ttl, patience time.Duration) Renewal {
 	l.nodes.Pulse.Hold()
 	defer l.nodes.Pulse.LetGo()
 	begin := l.nodes.Now()
-	by := l.nodes.Deadline(begin, l.nodes.TimeoutFor(ttl))
-	var e *extension
-	// A node that has lost the key is healed and asked again. Healing may fail every time, so the number of rounds is limited.
-	for range 1 + 2*l.nodes.Len() {
-		e = l.newRenewal(ttl)
-		e.caller = ctx
-		e.round.Run(ctx, by)
-		l.applyRenewal(e)
-		if !e.shouldRepeat(by) {
-			break
-		}
+	by, end := l.nodes.Deadline(begin, l.nodes.TimeoutFor(ttl)), l.nodes.Deadline(begin, patience)
+	e := l.tryRenewal(ctx, ttl, by)
+	for pause := leastPause; e.awaitRetry(ctx, pause, end); pause = min(2*pause, mostPause) {
+		by.At = min(l.nodes.Pulse.Now()+by.Timeout, end.At)
+		e = l.tryRenewal(ctx, ttl, by)
 	}
 
 	l.mu.Lock()
@@ -119,6 +130,40 @@ func (l *Lease) renew(ctx context.Context, ttl time.Duration) Renewal {
 	state.running, state.done = false, nil
 	l.setTimer(now)
 	return Renewal{Key: l.Key(), Elapsed: elapsed, Until: l.until.Time(), Nodes: l.countHolders(), Err: state.err}
+}
+
+// tryRenewal runs rounds until a round is won, a lost round is not worth repeating, or the deadline is over. It returns the last.
+func (l *Lease) tryRenewal(ctx context.Context, ttl time.Duration, by nodeset.Deadline) (e *extension) {
+	// A node that has lost the key is healed and asked again. Healing may fail every time, so the number of rounds is limited.
+	for range 1 + 2*l.nodes.Len() {
+		e = l.newRenewal(ttl)
+		e.caller = ctx
+		e.round.Run(ctx, by)
+		l.applyRenewal(e)
+		if !e.shouldRepeat(by) {
+			break
+		}
+	}
+	return e
+}
+
+// awaitRetry reports whether a try should follow this round, and pauses first if so. If ctx or the lease ends meanwhile, that
+// becomes the cause of the round's failure.
+func (e *extension) awaitRetry(ctx context.Context, pause time.Duration, end nodeset.Deadline) bool {
+	l := e.lease
+	if e.round.Won() || l.nodes.Left(end) <= 2*leastPause || ctx.Err() != nil || l.Err() != nil {
+		return false
+	}
+	select {
+	case <-time.After(min(pause, l.nodes.Left(end)/2)):
+		return true
+	case <-ctx.Done():
+	case <-l.Context().Done():
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	e.round.Overrule(cmp.Or(l.err, ctx.Err()))
+	return false
 }
 
 // newRenewal makes a round of a renewal. The nodes must not keep the key beyond MaxHold, so the last renewal before

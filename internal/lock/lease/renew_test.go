@@ -46,7 +46,7 @@ func TestAQuorumPromisesWhatItsShortestMemberKeepsWhateverTheOthersDo(t *testing
 // Two in flight could reach the nodes in different orders, and the longer one would be believed.
 func TestARenewalIsNotSentWhileAnotherOneIsUndecided(t *testing.T) {
 	for name, second := range map[string]func(l *Lease){
-		"by hand":   func(l *Lease) { _ = l.Renew(l.nodes.Context(), 20*time.Second) },
+		"by hand":   func(l *Lease) { _ = l.Renew(l.nodes.Context(), 20*time.Second, 0) },
 		"automatic": func(*Lease) {},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -66,7 +66,7 @@ func TestARenewalIsNotSentWhileAnotherOneIsUndecided(t *testing.T) {
 					time.Sleep(time.Until(next.Time()) - 20*time.Millisecond)
 				}
 				first := make(chan error, 1)
-				go func() { first <- l.Renew(t.Context(), 10*time.Second) }()
+				go func() { first <- l.Renew(t.Context(), 10*time.Second, 0) }()
 				time.Sleep(time.Millisecond)
 				go second(l)
 				time.Sleep(100 * time.Millisecond)

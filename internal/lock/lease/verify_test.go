@@ -20,7 +20,7 @@ func TestAVerificationDoesNotUndoARenewalThatHasOvertakenIt(t *testing.T) {
 		InWorld(t, 3, func(t *testing.T, w *World) {
 			l := w.Hold("orders", time.Minute)
 			startVerifying(w, l)
-			require.NoError(t, l.Renew(t.Context(), ttl))
+			require.NoError(t, l.Renew(t.Context(), ttl, 0))
 			until := l.Until()
 			time.Sleep(time.Second)
 			require.Zero(t, l.Until().Since(until), ttl)

@@ -97,6 +97,7 @@ func newNode(s *Set, i int, e transport.Endpoint) *Node {
 	}
 	options.Memory.AllowsLRU = s.Guard.Brief
 	n.hooks = s.cfg.HooksOf(n)
+	options.Memory.Warn = n.hooks.MayEvict
 	n.hooks.Met = func(id wire.Identity, sent clock.Instant) (bool, error) {
 		told, unfit := s.identify(n, id, sent)
 		if unfit != nil && !s.Guard.Off {

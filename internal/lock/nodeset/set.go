@@ -42,6 +42,8 @@ type Hooks struct {
 
 	Started func(run int32) // the node has reported its first run_id, or a new run_id; run counts its runs
 	Emptied func()          // the node may have been flushed; must not block
+
+	MayEvict func() // a server of the node has a policy that evicts keys; called once, and must not block
 }
 
 // Set is the nodes of one Locker. Its exported fields are never reassigned.

@@ -2,12 +2,14 @@ package api
 
 import (
 	"fmt"
+	"log/slog"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/alicebob/miniredis/v2/server"
 	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -98,6 +100,30 @@ func TestAServerThatEvictsHasNoVoteWhileItIsNearlyFull(t *testing.T) {
 		require.NoError(t, l.Ping(t.Context()))
 		w.Hold(l, "orders", time.Minute)
 	})
+}
+
+func TestAServerThatMayEvictGetsOneWarningWhileItHasRoom(t *testing.T) {
+	for name, open := range map[string]func(*world.World, ...redlock.Option) *redlock.Locker{
+		"Open": (*world.World).Open, "hidden": (*world.World).OpenHidden, "Cluster": openSharded,
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				var warnings atomic.Int32
+				log := writerFunc(func(line []byte) (int, error) {
+					assert.Regexp(t, "WARN.*evict.*node=.*(node 0|"+w.Nodes[0].Addr+")", string(line))
+					warnings.Add(1)
+					return len(line), nil
+				})
+				l := open(w, redlock.WithLogger(slog.New(slog.NewTextHandler(log, nil))))
+				lockFor(w, l, 15*time.Second, time.Second, func() {})
+				require.Zero(t, warnings.Load())
+
+				mayEvict(w.Nodes[0], "volatile-lru", 100)
+				lockFor(w, l, time.Minute, time.Second, func() {})
+				require.EqualValues(t, 1, warnings.Load())
+			})
+		})
+	}
 }
 
 func TestOneBarredNodeOfThreeStopsNoLock(t *testing.T) {

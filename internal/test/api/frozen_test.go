@@ -223,6 +223,9 @@ func TestNoCallBlamesTheNodesForTheSilenceOfItsOwnProcess(t *testing.T) {
 	for name, call := range lockCalls {
 		calls[name] = call
 	}
+	calls["renew"] = func(ctx context.Context, _ *redlock.Locker, k *redlock.Lock, ttl time.Duration) error {
+		return renewOnce(ctx, k, ttl) // a second try would succeed without a stall too
+	}
 	for name, call := range calls {
 		for _, stalls := range []bool{true, false} {
 			t.Run(fmt.Sprint(name, ", stalls ", stalls), func(t *testing.T) {

@@ -198,7 +198,7 @@ func TestARollbackIsRepeatedWhileItsAcquireMayArrive(t *testing.T) {
 				l, n := open(w), w.Nodes[0]
 				renewed := w.Hold(l, "renewed", time.Minute)
 				n.Mute()
-				renewal := world.Go(func() error { return renewed.Renew(t.Context(), time.Minute) })
+				renewal := world.Go(func() error { return renewOnce(t.Context(), renewed, time.Minute) })
 				_, err := l.TryAcquire(t.Context(), "order", time.Minute)
 				require.Error(t, err)
 				require.Error(t, <-renewal)

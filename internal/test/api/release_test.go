@@ -126,7 +126,7 @@ func TestARenewalThatArrivesAfterTheReleaseIsTakenBack(t *testing.T) {
 		k := w.Hold(w.Open(), "orders", time.Minute)
 		time.Sleep(time.Millisecond)
 		w.Each(func(f *world.Node) { f.Delay(600 * time.Millisecond) }) // 300 ms to get there
-		require.ErrorIs(t, k.Renew(t.Context(), time.Minute), redlock.ErrNoQuorum)
+		require.ErrorIs(t, renewOnce(t.Context(), k, time.Minute), redlock.ErrNoQuorum)
 		time.Sleep(10 * time.Millisecond) // the reply is on its slow way, so the connection stays silent
 		w.Each(func(f *world.Node) { f.Delay(0) })
 		require.ErrorIs(t, k.Release(t.Context()), redlock.ErrNoQuorum,

@@ -103,7 +103,7 @@ func TestHealedNodesCountFromTheNextRenewalOn(t *testing.T) {
 		time.Sleep(time.Millisecond)
 		w.Nodes[0].Server().Del("orders")
 		w.Nodes[1].Stop()
-		require.ErrorIs(t, k.Renew(t.Context(), 10*time.Second), redlock.ErrNoQuorum,
+		require.ErrorIs(t, renewOnce(t.Context(), k, 10*time.Second), redlock.ErrNoQuorum,
 			"one holds, one is healed, one is down")
 		require.NoError(t, k.Renew(t.Context(), 10*time.Second))
 	})
@@ -150,7 +150,7 @@ func TestRenewalDoesNotSpinOnNodesThatCannotBeHealed(t *testing.T) {
 			f.Fail(refusing("OOM", "SET"))
 			f.RestartEmpty()
 		})
-		require.ErrorContains(t, k.Renew(t.Context(), time.Minute), "had lost the key in a restart")
+		require.ErrorContains(t, renewOnce(t.Context(), k, time.Minute), "had lost the key in a restart")
 		require.Less(t, len(w.Nodes[0].Commands(" extend ")), 10)
 	})
 }

@@ -292,7 +292,7 @@ func cutOffRenewal(w *world.World, k *redlock.Lock, ttl time.Duration) {
 	for _, f := range w.Nodes[:2] {
 		f.Hang()
 	}
-	require.ErrorIs(w.T, k.Renew(w.T.Context(), ttl), redlock.ErrNoQuorum)
+	require.ErrorIs(w.T, renewOnce(w.T.Context(), k, ttl), redlock.ErrNoQuorum)
 	time.Sleep(250 * time.Millisecond)
 	for _, f := range w.Nodes[:2] {
 		f.Resume()

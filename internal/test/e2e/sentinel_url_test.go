@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -71,6 +72,28 @@ func TestSentinelURLMakesANewLockerGiveHoldersATTLAfterAFailover(t *testing.T) {
 	_, err = auto.TryAcquire(t.Context(), "long", time.Hour)
 	require.ErrorContains(t, err, "ends by itself")
 	require.NotContains(t, err.Error(), "GuardOff", "a failover may really have lost locks")
+}
+
+func TestSentinelURLHasNoPauseAgainAfterAResetOfTheSentinels(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	set := redistest.SentinelSetForTest(t)
+	set.FailOver()
+	pauseOfANewLocker := func() time.Duration {
+		_, err := openURLs(t, []string{set.URL()}).TryAcquire(t.Context(), "long", time.Hour)
+		failure, ok := errors.AsType[*redlock.QuorumError](err)
+		require.True(t, ok, err)
+		return failure.PauseLeft
+	}
+	primary := plainClient(t, set.Primary())
+	whole := pauseOfANewLocker()
+	eventually(t, func() bool { return len(primary.Keys(t.Context(), "redlock-greeting-failover-*").Val()) > 0 }, "the stamp")
+
+	time.Sleep(8 * time.Second)
+	plainly(t, set.Sentinels(), "sentinel", "reset", "locks")
+	left := pauseOfANewLocker()
+	require.Positive(t, left)
+	require.Less(t, left, whole-4*time.Second, "the pause has begun anew")
 }
 
 func TestSentinelURLWaitsATTLForAPrimaryThatHasRestarted(t *testing.T) {

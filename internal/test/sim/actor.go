@@ -218,8 +218,11 @@ func (a *actor) renew(o *operation, ttl time.Duration) {
 	defer cancel()
 	// The call may have to wait for a renewal with a longer TTL, so with a longer timeout. Each of the
 	// two asks again after a restart or a broken connection.
-	a.calls.renew(ctx, o, ttl, min(2*(a.plan.timeout()+a.roundTimeout(ttl)), ends))
+	a.calls.renew(ctx, o, ttl, min(2*(a.plan.timeout()+a.roundTimeout(ttl))+patience(ttl), ends))
 }
+
+// patience returns for how long Renew may try again.
+func patience(ttl time.Duration) time.Duration { return min(3*time.Second, ttl/4) }
 
 // part ends the lock, or forgets it. It sleeps first, because the workers are still busy at the
 // instant when a call returns.

@@ -193,7 +193,7 @@ func (e *episode) cycle(l *locker) {
 
 // renew renews a lock, and reports whether that succeeded.
 func (e *episode) renew(o *operation, ttl time.Duration) bool {
-	return e.calls.renew(context.Background(), o, ttl, 4*e.plan.timeout())
+	return e.calls.renew(context.Background(), o, ttl, 4*e.plan.timeout()+patience(ttl))
 }
 
 // restartProcess replaces a Locker by one that knows nothing about the nodes.

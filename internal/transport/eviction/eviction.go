@@ -42,6 +42,10 @@ type Server struct {
 type Book struct {
 	AllowsLRU bool // a server that evicts its oldest keys first is never in danger; set before the first use
 
+	// Warn is called once, when a server is first found that may evict. It may be nil, and must not block. Set it before the first use.
+	Warn   func()
+	warned sync.Once
+
 	mu       sync.Mutex // guards latest, and changes of evicting
 	latest   []reading
 	evicting atomic.Pointer[[]reading] // latest, or nil if no server may evict
@@ -86,6 +90,9 @@ func (b *Book) store(readings []reading) {
 	b.latest = readings
 	if slices.ContainsFunc(readings, func(r reading) bool { return r.mayEvict }) {
 		b.evicting.Store(&readings)
+		if b.Warn != nil {
+			b.warned.Do(b.Warn)
+		}
 	} else {
 		b.evicting.Store(nil)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/dropin"
 	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -204,7 +205,7 @@ func (q *acquire) renew() error {
 	return q.app.WithNodes(func(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
 		lock, err := resume(ctx, s, l, q.keys[0], q.token, q.ttl)
 		if err == nil { // store the key again on nodes that have lost it
-			if failure := lock.Renew(ctx, q.ttl); errors.Is(failure, redlock.ErrLost) {
+			if failure := dropin.RenewOnce(ctx, lock, q.ttl); errors.Is(failure, redlock.ErrLost) {
 				err = failure
 			}
 		}
