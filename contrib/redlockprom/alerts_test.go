@@ -85,13 +85,23 @@ var imports = workload{time.Minute, func(ctx context.Context, l *redlock.Locker,
 	return l.TryDo(ctx, "import", ttl, taking(50*time.Second))
 }}
 
-// Both workloads make one call, which keeps its lock to the end.
+// These workloads make their calls once, and keep their locks to the end.
 var (
 	hungImport = workload{playTime, func(ctx context.Context, l *redlock.Locker, _ *redlocktest.Node) error {
 		return l.TryDo(ctx, "import", ttl, hanging)
 	}}
 	leaders = workload{playTime, func(ctx context.Context, l *redlock.Locker, _ *redlocktest.Node) error {
 		return l.Lead(ctx, "dispatcher", ttl, hanging)
+	}}
+
+	// These make the calls of two recipes in docs/recipes.md.
+	members = workload{playTime, func(ctx context.Context, l *redlock.Locker, _ *redlocktest.Node) error {
+		return l.Lead(ctx, "members", ttl, hanging, redlock.Permits(12))
+	}}
+	hungBillingBesideMembers = workload{playTime, func(ctx context.Context, l *redlock.Locker, far *redlocktest.Node) error {
+		joined := make(chan error)
+		go func() { joined <- members.call(ctx, l, far) }()
+		return errors.Join(l.Do(ctx, "bill", ttl, hanging, redlock.WaitForever(), redlock.MaxHold(time.Hour)), <-joined)
 	}}
 )
 
@@ -209,6 +219,8 @@ func TestAlertsPageOnlyIfCallsFailForMinutes(t *testing.T) {
 		{"rivals", 3, rivals(false), delay(3, 0), "never", ""},
 		{"a hung holder", 3, hungImport, delay(3, 0), "never", "warning:HeldTooLong"},
 		{"a leader", 3, leaders, delay(3, 0), "never", ""},
+		{"members", 3, members, delay(3, 0), "never", ""},
+		{"a hung job that must finish, beside members", 3, hungBillingBesideMembers, delay(3, 0), "never", "warning:HeldTooLong"},
 		{"rivals beside a node that is down", 3, rivals(false), stopOne, "never", oneDown},
 		{"rivals that wait beside a node that is down", 3, rivals(true), stopOne, "never", oneDown},
 		{"a split that lasts", 3, rivals(false), func(ctx context.Context, s *service) {

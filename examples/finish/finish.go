@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/redlock-go/redlock"
 )
 
@@ -26,19 +28,32 @@ type job struct {
 	// work must stop when its ctx ends. It must also be safe to repeat: an instance may be interrupted halfway,
 	// or between the work and its record. In a database, you can instead commit both in one transaction.
 	// Turn a panic into an error, or it may end one instance after the other.
-	work func(ctx context.Context) error
+	work func(ctx context.Context, run string) error
+}
+
+// finishAll is for start-up. Give it all runs that are overdue, because a deploy may have replaced all instances that were
+// waiting for them. It finishes them side by side, so that a run which always fails holds up no other.
+func (j job) finishAll(ctx context.Context, runs []string) error {
+	var group errgroup.Group
+	for _, run := range runs {
+		group.Go(func() error { return j.finish(ctx, run) })
+	}
+	return group.Wait()
 }
 
 // finish is the recipe. It returns nil when the run is recorded as finished, or when ctx ends. Every instance calls it
-// when a run is due, and for overdue runs at start-up, because a deploy may have replaced all instances that were waiting.
+// when a run is due. It uses Do and not Lead, whose locks the alert RedlockHeldTooLong leaves out.
 func (j job) finish(ctx context.Context, run string) error {
 	limit := redlock.MaxHold(time.Hour) // replaces an instance that hangs, so work that needs longer never finishes
 	tell := redlock.OnWait(func(reason error) { j.log.Print("waits: ", reason) })
 	for ctx.Err() == nil {
-		err := j.locker.Lead(ctx, "lock:"+run, ttl, func(ctx context.Context, _ *redlock.Lock) error {
+		err := j.locker.Do(ctx, "lock:"+run, ttl, func(ctx context.Context, _ *redlock.Lock) error {
 			return j.workUnlessRecorded(ctx, run)
-		}, limit, tell)
-		if err == nil || errors.Is(err, redlock.ErrClosed) {
+		}, redlock.WaitForever(), limit, tell)
+		if err == nil || ctx.Err() != nil {
+			return nil
+		}
+		if errors.Is(err, redlock.ErrClosed) {
 			return err
 		}
 		j.log.Print("has failed: ", err)
@@ -63,7 +78,7 @@ func (j job) workUnlessRecorded(ctx context.Context, run string) error {
 	}
 
 	j.log.Print("begins ", run)
-	if err := j.work(ctx); err != nil {
+	if err := j.work(ctx, run); err != nil {
 		return err
 	}
 

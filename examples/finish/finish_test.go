@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"io"
 	"log"
 	"path/filepath"
 	"strings"
@@ -44,7 +45,7 @@ func TestARunIsRecordedOnceAlthoughItsFirstAttemptsGoWrong(t *testing.T) {
 				var output strings.Builder
 				logger := log.New(&output, "", 0)
 				var attempts atomic.Int64
-				work := func(ctx context.Context) error {
+				work := func(ctx context.Context, _ string) error {
 					if attempts.Add(1) <= fault.attempts {
 						return fault.work(ctx, nodes)
 					}
@@ -63,4 +64,29 @@ func TestARunIsRecordedOnceAlthoughItsFirstAttemptsGoWrong(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAnOverdueRunThatHangsHoldsUpNoOtherAndCanRaiseTheAlert(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := job{locker: redlocktest.Nodes(t, 1).Locker(), log: log.New(io.Discard, "", 0), records: t.TempDir()}
+		j.work = func(ctx context.Context, run string) error {
+			if run == "january" {
+				<-ctx.Done()
+			}
+			return ctx.Err()
+		}
+		ctx, shutDown := context.WithCancel(t.Context())
+		var instance sync.WaitGroup
+		instance.Go(func() { assert.NoError(t, j.finishAll(ctx, []string{"january", "february"})) })
+		defer instance.Wait()
+		defer shutDown()
+
+		time.Sleep(6 * time.Minute)
+		require.FileExists(t, filepath.Join(j.records, "february"))
+		require.NoFileExists(t, filepath.Join(j.records, "january"))
+		held := j.locker.HeldLocks()
+		require.Len(t, held, 1)
+		require.False(t, held[0].Leader, "RedlockHeldTooLong leaves out leaders")
+		require.Greater(t, held[0].Age, 5*time.Minute)
+	})
 }

@@ -27,14 +27,14 @@ func main() {
 	nodes := demo.Start()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	work := func(ctx context.Context) error { return demo.Sleep(ctx, *duration) }
+	work := func(ctx context.Context, _ string) error { return demo.Sleep(ctx, *duration) }
 
 	var err error
 	if *records == "" {
 		err = showDeploy(ctx, nodes, work)
 	} else {
 		err = nodes.RunOne(os.Getpid(), func(in demo.Instance) error {
-			return job{locker: in.Locker, log: in.Log, records: *records, work: work}.finish(ctx, run)
+			return job{locker: in.Locker, log: in.Log, records: *records, work: work}.finishAll(ctx, []string{run})
 		})
 	}
 	if err != nil {
@@ -43,7 +43,7 @@ func main() {
 }
 
 // showDeploy runs three instances, and shuts down the first one that begins the work.
-func showDeploy(ctx context.Context, nodes *demo.Nodes, work func(context.Context) error) error {
+func showDeploy(ctx context.Context, nodes *demo.Nodes, work func(context.Context, string) error) error {
 	records, err := os.MkdirTemp("", "records")
 	if err != nil {
 		return err
@@ -52,12 +52,12 @@ func showDeploy(ctx context.Context, nodes *demo.Nodes, work func(context.Contex
 	nodes.Run(func(in demo.Instance) error {
 		ctx, shutDown := context.WithCancel(ctx)
 		defer shutDown()
-		interrupted := func(ctx context.Context) error {
+		interrupted := func(ctx context.Context, run string) error {
 			deploy.Do(func() {
 				in.Log.Print("is shut down by a deploy")
 				shutDown()
 			})
-			return work(ctx)
+			return work(ctx, run)
 		}
 		return job{locker: in.Locker, log: in.Log, records: records, work: interrupted}.finish(ctx, run)
 	})

@@ -6,14 +6,15 @@ import (
 	"log"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redlock-go/redlock"
 )
 
 const (
-	// Every live instance is a reader of this key. Never lock it without Shared: a writer would keep new members out.
-	// Members hold it for good, so leave its key label out of the alert RedlockHeldTooLong.
+	// Every live instance holds a permit of this key as a member. If there are more instances than partitions, the others
+	// stand by. Members hold their permits with Lead, so the alert RedlockHeldTooLong leaves them out.
 	membersKey = "lock:ingest:members"
 
 	// Each partition is a permit of this key. Only the permit keeps a second worker out, so a wrong count of
@@ -27,7 +28,10 @@ const (
 
 // consumer is one instance of a service that works on numbered partitions.
 type consumer struct {
-	locker     *redlock.Locker
+	// locker needs WithOwner and a name that only this instance has, and that outlasts its restarts, such as that of its
+	// pod. The default owner includes the process ID, so an instance in a crash loop would count several times.
+	locker *redlock.Locker
+
 	log        *log.Logger
 	partitions int // the same on all instances
 
@@ -37,30 +41,46 @@ type consumer struct {
 }
 
 // spread is the recipe. Until ctx ends, it keeps this instance a member, and works on its share of the partitions.
+//
+// The workers run beside the membership, and not inside it. So they go on if only the members' key is out of reach, as
+// when its shard of a Cluster has crashed. And at shutdown, a worker that is slow to stop does not keep this instance a member.
 func (c consumer) spread(ctx context.Context) error {
+	ctx, stop := context.WithCancel(ctx)
+	var owner atomic.Pointer[string] // this instance's name among the members; nil while it is not one
+	var counting sync.WaitGroup
+	counting.Go(func() { c.keepShare(ctx, &owner) })
+	defer counting.Wait()
+	defer stop()
+
 	tell := redlock.OnWait(func(reason error) { c.log.Print("cannot join: ", reason) })
-	for {
-		err := c.locker.Do(ctx, membersKey, ttl, c.keepShare, redlock.Shared(), redlock.WaitForever(), tell)
-		if ctx.Err() != nil {
-			return nil
-		}
-		if !errors.Is(err, redlock.ErrLost) {
-			return err
-		}
-		c.log.Print("joins again: ", err)
-	}
+	return c.locker.Lead(ctx, membersKey, ttl, func(ctx context.Context, member *redlock.Lock) error {
+		owner.Store(new(member.Owner()))
+		defer owner.Store(nil)
+		<-ctx.Done()
+		return nil
+	}, redlock.Permits(c.partitions), tell)
 }
 
-// keepShare counts the members every second, and starts or stops workers until their number is this member's share.
-func (c consumer) keepShare(ctx context.Context, member *redlock.Lock) error {
+// keepShare counts the members every second, and starts or stops workers until their number is this member's share. Without
+// a count, it keeps the workers, which stop by themselves if they lose their permits.
+func (c consumer) keepShare(ctx context.Context, owner *atomic.Pointer[string]) {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	var stops []context.CancelFunc // one for each worker
-	for ctx.Err() == nil {
-		share, err := c.share(ctx, member)
+	for {
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return
+		}
+		name := owner.Load()
+		if name == nil {
+			continue
+		}
+		share, err := c.share(ctx, *name)
 		if err != nil {
 			c.log.Print("cannot count the members: ", err)
-			share = len(stops) // keep the workers, which stop by themselves if they lose their permits
+			continue
 		}
 		for len(stops) < share {
 			workerCtx, stop := context.WithCancel(ctx)
@@ -71,28 +91,30 @@ func (c consumer) keepShare(ctx context.Context, member *redlock.Lock) error {
 			stop()
 		}
 		stops = stops[:share]
-
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-		}
 	}
-	return nil
 }
 
-// share returns how many partitions this member should work on. All members see the readers in the same order, and
+// share returns how many partitions the member with this owner should work on. All members sort the owners alike, and
 // the first ones take the remainder. Rounding up instead would spread 4 partitions over 3 members as 2, 2 and 0.
-func (c consumer) share(ctx context.Context, member *redlock.Lock) (int, error) {
-	state, err := c.locker.Inspect(ctx, membersKey)
+func (c consumer) share(ctx context.Context, owner string) (int, error) {
+	permits, err := c.locker.InspectPermits(ctx, membersKey, c.partitions)
 	if err != nil {
 		return 0, err
 	}
-	rank := slices.IndexFunc(state.Readers, func(r redlock.Reader) bool { return r.Token == member.Token() })
+	var owners []string
+	for _, permit := range permits {
+		if permit.Held {
+			owners = append(owners, permit.Owner)
+		}
+	}
+	slices.Sort(owners)
+	owners = slices.Compact(owners) // an instance in a crash loop leaves a permit behind at each crash
+	rank := slices.Index(owners, owner)
 	if rank < 0 {
 		return 0, errors.New("too few nodes list this member")
 	}
-	share := c.partitions / len(state.Readers)
-	if rank < c.partitions%len(state.Readers) {
+	share := c.partitions / len(owners)
+	if rank < c.partitions%len(owners) {
 		share++
 	}
 	return share, nil

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"log"
 	"slices"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/wire"
 	"github.com/redlock-go/redlock/redlocktest"
 )
 
@@ -29,20 +31,32 @@ type service struct {
 
 	mu      sync.Mutex
 	workers [7]*instance // by partition; most numbers of instances leave a remainder
+	joined  int
 }
 
 type instance struct {
 	locker   *redlock.Locker
 	shutDown context.CancelFunc
+	slowStop chan time.Duration // one step takes this long to stop
 }
 
 func (s *service) join() *instance {
+	s.joined++
+	return s.joinAs(fmt.Sprint("pod-", s.joined))
+}
+
+func (s *service) joinAs(name string) *instance {
 	ctx, shutDown := context.WithCancel(s.t.Context())
-	in := &instance{locker: s.nodes.Locker(), shutDown: shutDown}
+	in := &instance{locker: s.nodes.Locker(redlock.WithOwner(name)), shutDown: shutDown, slowStop: make(chan time.Duration, 1)}
 	step := func(ctx context.Context, partition int) {
 		assert.Nil(s.t, s.swapWorker(partition, in), "partition %d has two workers", partition)
 		<-ctx.Done()
-		time.Sleep(100 * time.Millisecond) // real work does not stop at once either
+		select {
+		case d := <-in.slowStop:
+			time.Sleep(d)
+		default:
+			time.Sleep(100 * time.Millisecond) // real work does not stop at once either
+		}
 		s.swapWorker(partition, nil)
 	}
 	c := consumer{locker: in.locker, log: log.New(s.t.Output(), "", 0), partitions: len(s.workers), step: step}
@@ -139,5 +153,70 @@ func TestNoPartitionHasAWorkerDuringAnOutageAndAllHaveOneAfterIt(t *testing.T) {
 		s.nodes.Start()
 		time.Sleep(ttl + afterSilence) // restarted nodes have no vote for a TTL
 		require.Equal(t, []int{3, 4}, s.shares(a, b))
+	})
+}
+
+func TestAStepThatIsSlowToStopIdlesNoOtherPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &service{t: t, nodes: redlocktest.Nodes(t, 3)}
+		a, b := s.join(), s.join()
+		time.Sleep(afterGoodbye)
+
+		a.slowStop <- time.Minute
+		a.shutDown()
+		time.Sleep(afterGoodbye)
+		require.Equal(t, []int{1, 6}, s.shares(a, b))
+	})
+}
+
+func TestAnInstanceInACrashLoopCountsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &service{t: t, nodes: redlocktest.Nodes(t, 3)}
+		a, b := s.join(), s.join()
+		time.Sleep(afterGoodbye)
+
+		for range 20 {
+			sick := s.joinAs("pod-sick")
+			time.Sleep(ttl / 4)
+			s.crash(sick)
+			require.GreaterOrEqual(t, slices.Min(s.shares(a, b)), 2)
+		}
+	})
+}
+
+// To the instances, this looks like a crash of the one shard that has the members' key.
+func TestWorkersGoOnWhileNoInstanceCanBeAMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &service{t: t, nodes: redlocktest.Nodes(t, 1)}
+		a, b := s.join(), s.join()
+		time.Sleep(afterGoodbye)
+
+		const outage = 10 * ttl
+		client := s.nodes[0].Client()
+		keys, err := client.Keys(t.Context(), "*"+membersKey+"*").Result()
+		require.NoError(t, err)
+		require.Len(t, keys, 2)
+		for _, key := range wire.PermitNames(membersKey, len(s.workers)) {
+			require.NoError(t, client.Set(t.Context(), key, "out of reach", outage).Err())
+		}
+		for range 2 * outage / time.Second {
+			time.Sleep(time.Second)
+			shares := s.shares(a, b)
+			require.Equal(t, len(s.workers), shares[0]+shares[1])
+		}
+		require.Equal(t, []int{3, 4}, s.shares(a, b))
+	})
+}
+
+func TestNeitherMembersNorWorkersLookLikeHungJobs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &service{t: t, nodes: redlocktest.Nodes(t, 1)}
+		a := s.join()
+		time.Sleep(afterGoodbye)
+		held := a.locker.HeldLocks()
+		require.Len(t, held, 1+len(s.workers))
+		for _, lock := range held {
+			require.True(t, lock.Leader, "RedlockHeldTooLong would fire for %s", lock.Key)
+		}
 	})
 }

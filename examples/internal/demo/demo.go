@@ -86,7 +86,8 @@ func (n *Nodes) Run(serve func(Instance) error) {
 
 // RunOne runs the instance with this number, and closes its Locker when serve has returned.
 func (n *Nodes) RunOne(number int, serve func(Instance) error) error {
-	locker, err := redlock.Open(n.urls, redlock.WithNodeTimeout(time.Second)) // all share one busy machine
+	owner := redlock.WithOwner(fmt.Sprint("instance-", number))
+	locker, err := redlock.Open(n.urls, owner, redlock.WithNodeTimeout(time.Second)) // all share one busy machine
 	if err != nil {
 		log.Fatal(err)
 	}

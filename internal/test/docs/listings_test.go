@@ -39,7 +39,7 @@ var roots *x509.CertPool
 var clientCertificates []tls.Certificate
 var latestPassword func() string
 var latestCertificate func(*tls.CertificateRequestInfo) (*tls.Certificate, error)
-var job, migrate, keepShare, consume func(context.Context, *redlock.Lock) error
+var job, migrate, stay, consume func(context.Context, *redlock.Lock) error
 
 func step(context.Context) {}
 func alert(error)          {}
