@@ -7,7 +7,7 @@ require (
 	github.com/go-co-op/gocron/v2 v2.23.2
 	github.com/google/uuid v1.6.0
 	github.com/redis/go-redis/v9 v9.24.1
-	github.com/redlock-go/redlock v0.0.0-20270110045821-10856cc75313
+	github.com/redlock-go/redlock v0.0.0-20270110092834-55d2303613d1
 	github.com/stretchr/testify v1.12.1
 )
 

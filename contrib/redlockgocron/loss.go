@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/dropin"
 )
 
 // under runs fn with a ctx that ends with the lock, and adds a loss of the lock to its error.
@@ -29,7 +30,7 @@ func findLoss(ctx context.Context, lock *redlock.Lock, ttl time.Duration) error 
 		return err
 	}
 	until := lock.Until()
-	err := lock.Renew(context.WithoutCancel(ctx), ttl)
+	err := dropin.RenewOnce(context.WithoutCancel(ctx), lock, ttl) // further tries would hold up a shutdown
 	if !errors.Is(err, redlock.ErrLost) {
 		return nil
 	}

@@ -7,7 +7,7 @@ require (
 	github.com/prometheus/client_golang v1.25.0
 	github.com/prometheus/client_model v0.6.3
 	github.com/redis/go-redis/v9 v9.24.1
-	github.com/redlock-go/redlock v0.0.0-20270110045821-10856cc75313
+	github.com/redlock-go/redlock v0.0.0-20270110092834-55d2303613d1
 	github.com/stretchr/testify v1.12.1
 )
 

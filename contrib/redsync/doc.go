@@ -70,6 +70,9 @@
 //   - Outages: a command is not repeated after a timeout. Calls to a node that is down fail at once, for up to
 //     two seconds after it is back, or longer if dials to it have timed out. It then gets the Unlock that it
 //     has missed, unless the value is your own.
+//   - Stalls: if too few nodes answer, Extend tries again like [redlock.Lock.Renew], until 3 s after its start at most.
+//     The first Extend of a Mutex with WithValue tries once.
+//   - Eviction: a server that may evict keys grants no lock while it is 90 % full. log/slog gets one warning of it beforehand.
 //   - Restarts: new locks pause for one expiry, as described above. Holders restore their keys on a node that has
 //     restarted or failed over. Processes with redsync do neither.
 //   - Late restores: if a holder restores its key more than two seconds after the only node or a majority has
