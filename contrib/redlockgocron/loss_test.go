@@ -58,3 +58,15 @@ func TestTheErrorOfARunTellsWhetherItsLockWasLost(t *testing.T) {
 		}
 	}
 }
+
+func TestTheLastCheckOfARunWaitsOnlyOneNodeTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 3)
+		lock, err := nodes.Locker().TryAcquire(t.Context(), "report", time.Minute)
+		require.NoError(t, err)
+		nodes.Hang()
+		begin := time.Now()
+		require.NoError(t, findLoss(t.Context(), lock, time.Minute))
+		require.LessOrEqual(t, time.Since(begin), 300*time.Millisecond)
+	})
+}

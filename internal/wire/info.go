@@ -56,7 +56,9 @@ const FailoverKey = GreetingKey + "-failover"
 
 // StampKey follows the prefix in the key whose age dates the Sentinels' failover with this config-epoch, to the server with this
 // [Identity.Code]. It is stored empty, with a TTL of [StampLife].
-func StampKey(code string, epoch int64) string { return fmt.Sprintf("%s-%s-%d", FailoverKey, code, epoch) }
+func StampKey(code string, epoch int64) string {
+	return fmt.Sprintf("%s-%s-%d", FailoverKey, code, epoch)
+}
 
 // StampLife is far longer than [Oldest], so that a stamp whose TTL a script has capped looks older than any server.
 const StampLife = 3650 * 24 * time.Hour

@@ -39,13 +39,6 @@ type renewalState struct {
 	done     chan struct{} // closed when the running renewal ends; nil if no caller is waiting
 }
 
-// MaxPatience is the longest stall that a caller's renewal outlasts. go-redis waits as long for a reply, so programs that come
-// from other lock libraries count on it.
-const MaxPatience = 3 * time.Second
-
-// A growing pause separates the tries of a renewal, because a node that is down fails each of them at once.
-const leastPause, mostPause = 25 * time.Millisecond, 200 * time.Millisecond
-
 // Renew sets the TTL to ttl on the nodes that have the token, and moves Until if a quorum has confirmed the TTL. If
 // refusals rule out a quorum, the lease is lost; after other failures it stays held, and Renew tries again for up to
 // patience. redlock.Lock.Renew has the whole contract.
@@ -53,7 +46,11 @@ func (l *Lease) Renew(ctx context.Context, ttl, patience time.Duration) error {
 	if err := l.awaitTurn(ctx); err != nil {
 		return err
 	}
-	result := l.renew(ctx, ttl, l.limitPatience(patience, ttl))
+	begin := l.nodes.Now()
+	result := l.renew(ctx, ttl, l.limitPatience(patience, ttl, begin))
+	if result.Err != nil && ctx.Err() == nil && l.Err() == nil {
+		l.table.outage.note(begin, l.nodes.Now())
+	}
 	l.table.cfg.Observer.RenewalDone(ctx, result)
 	return result.Err
 }
@@ -86,17 +83,6 @@ func (l *Lease) awaitTurn(ctx context.Context) error {
 		}
 		l.mu.Lock()
 	}
-}
-
-// limitPatience leaves the holder most of its validity for stopping its work. It returns 0 after a failed renewal, or a
-// loop that renews before each row would wait that long for every row of an outage.
-func (l *Lease) limitPatience(patience, ttl time.Duration) time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.renewal.failures > 0 {
-		return 0
-	}
-	return min(patience, ttl/4, l.until.Left(l.nodes.Now())/4)
 }
 
 // renew makes one try, and further tries that end within patience. The caller has set l.renewal.running, and renew clears it.
@@ -145,25 +131,6 @@ func (l *Lease) tryRenewal(ctx context.Context, ttl time.Duration, by nodeset.De
 		}
 	}
 	return e
-}
-
-// awaitRetry reports whether a try should follow this round, and pauses first if so. If ctx or the lease ends meanwhile, that
-// becomes the cause of the round's failure.
-func (e *extension) awaitRetry(ctx context.Context, pause time.Duration, end nodeset.Deadline) bool {
-	l := e.lease
-	if e.round.Won() || l.nodes.Left(end) <= 2*leastPause || ctx.Err() != nil || l.Err() != nil {
-		return false
-	}
-	select {
-	case <-time.After(min(pause, l.nodes.Left(end)/2)):
-		return true
-	case <-ctx.Done():
-	case <-l.Context().Done():
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	e.round.Overrule(cmp.Or(l.err, ctx.Err()))
-	return false
 }
 
 // newRenewal makes a round of a renewal. The nodes must not keep the key beyond MaxHold, so the last renewal before

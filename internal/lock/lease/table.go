@@ -74,6 +74,7 @@ type Table struct {
 	flushes   []flushes     // by node
 	notices   atomic.Uint32 // how often any node may have been flushed
 	unsettled unsettled
+	outage    outage
 
 	kept         atomic.Int32 // how many leases in the table are released, but within MinHold
 	hasCopies    atomic.Bool  // set for good once handles may share a token; a release then ends the other handles too

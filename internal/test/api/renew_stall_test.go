@@ -85,10 +85,38 @@ func TestRenewWaitsLongOnlyOnceInEachOutage(t *testing.T) {
 				require.LessOrEqual(t, timeToFail(t, renew), world.DefaultNodeTimeout)
 			}
 			w.Each((*world.Node).Resume)
-			time.Sleep(2 * time.Second)
+			time.Sleep(3 * time.Second)
 			require.NoError(t, renew())
 		}
 		require.EqualValues(t, 12, l.Stats().RenewFailed, "each call counts once")
+	})
+}
+
+func TestRenewingManyLocksInTurnWaitsOnlyOnceForADeadShard(t *testing.T) {
+	withEachShardSick(t, func(t *testing.T, w *world.World, sick, healthy *primary) {
+		l := openSharded(w)
+		var locks []*redlock.Lock
+		for i := range 20 {
+			locks = append(locks, w.Hold(l, sick.key(i), 45*time.Second), w.Hold(l, healthy.key(i), 45*time.Second))
+		}
+		time.Sleep(20 * time.Second)
+		sick.Stop()
+		begin := time.Now()
+		for i, k := range locks {
+			require.Equal(t, i%2 == 1, k.Renew(t.Context(), 45*time.Second) == nil)
+		}
+		require.Less(t, time.Since(begin), 4*time.Second)
+	})
+}
+
+func TestALockThatHasGivenUpEarlyCostsAnotherNoPatience(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l, n := w.Open(), w.Nodes[0]
+		brief, lasting := w.Hold(l, "brief", 2*time.Second), w.Hold(l, "lasting", time.Minute)
+		n.Hang()
+		time.AfterFunc(2*time.Second, n.Resume)
+		require.ErrorIs(t, brief.Renew(t.Context(), 2*time.Second), redlock.ErrNoQuorum)
+		require.NoError(t, lasting.Renew(t.Context(), time.Minute))
 	})
 }
 

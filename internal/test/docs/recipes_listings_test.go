@@ -69,12 +69,12 @@ func export(ctx context.Context, locker *redlock.Locker, job work) (err error) {
 
 func exportOnAnyKey(ctx context.Context, locker *redlock.Locker, job work) (err error) {
 	hasBegun := false
-	for try := 0; try < 60 && !hasBegun; try++ { // gives up after about a minute
+	for wait := time.Second; wait <= 30*time.Second && !hasBegun; wait += time.Second { // eight minutes in all
 		key := fmt.Sprint("lock:exports:", rand.N(10))
 		err = locker.Do(ctx, key, 20*time.Second, func(ctx context.Context, lock *redlock.Lock) error {
 			hasBegun = true
 			return job(ctx, lock)
-		}, redlock.Permits(100), redlock.Wait(time.Second))
+		}, redlock.Permits(100), redlock.Wait(wait))
 	}
 	return err
 }

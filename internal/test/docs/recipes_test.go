@@ -177,7 +177,7 @@ func TestTheSemaphoreOnSeveralKeysGoesOnWithoutOneShard(t *testing.T) {
 		require.NoError(t, locker.Ping(s.ctx))
 		s.Set[0].Stop()
 		waits := 0
-		for range 100 { // the listing draws its own keys; all 60 draws of a call fail less than once in 10^15 runs
+		for range 100 { // the listing draws its own keys; all 30 draws of a call fail less than once in a million runs
 			begin := time.Now()
 			require.NoError(t, exportOnAnyKey(s.ctx, locker, s.job(0)))
 			if time.Since(begin) > 500*time.Millisecond {
