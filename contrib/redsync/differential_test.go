@@ -38,7 +38,7 @@ var allowed = map[string]func(s step, theirs, ours outcome) bool{
 	},
 	"Waiting": nil, "Cost": nil, "Outages": nil, "Restarts": nil, "Hooks": nil, "Limits": nil, "Goroutines": nil,
 	"Unlock by another process": nil, "Pooled contexts": nil, "Pipes": nil, "Rights": nil, "Traces": nil, "Late restores": nil,
-	"Quick hand-over": nil, "Errors while Redis answers": nil, "Simultaneous Unlocks": nil, "Until": nil,
+	"Quick hand-over": nil, "Errors while Redis answers": nil, "Simultaneous Unlocks": nil, "Until": nil, "Stalls": nil, "Eviction": nil,
 }
 
 func TestTheAllowedDifferencesAreThoseOfTheDocs(t *testing.T) {

@@ -104,6 +104,16 @@ func TestTheListingByHandOutlastsAShortOutage(t *testing.T) {
 	})
 }
 
+func TestTheListingByHandWaitsLongOnlyOnceInAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes, start := redlocktest.Nodes(t, 3), time.Now()
+		time.AfterFunc(29*time.Second, nodes.Stop)
+		rows := append([]time.Duration{30 * time.Second}, make([]time.Duration, 100)...)
+		require.ErrorIs(t, importByHand(t.Context(), nodes.Locker(), rows, workFor), redlock.ErrNoQuorum, "of the release")
+		require.InDelta(t, 33, time.Since(start).Seconds(), 0.5)
+	})
+}
+
 func TestTheListingForDuplicatesFreesTheOrderOfAHungCharge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes, start := redlocktest.Nodes(t, 3), time.Now()
