@@ -146,7 +146,7 @@ func TestRenewStopsTryingWhenItsCtxOrItsLockEnds(t *testing.T) {
 				begin := time.Now()
 				require.ErrorIs(t, k.Renew(ctx, time.Minute), want)
 				require.Equal(t, after, time.Since(begin), want)
-				<-ended
+				require.NoError(t, <-ended)
 			})
 		}
 	}
