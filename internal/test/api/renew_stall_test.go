@@ -81,7 +81,8 @@ func TestRenewWaitsLongOnlyOnceInEachOutage(t *testing.T) {
 		for range 2 {
 			w.Each((*world.Node).Hang)
 			require.Greater(t, timeToFail(t, renew), 2*time.Second)
-			for range 5 {
+			for row := range 5 {
+				time.Sleep(time.Duration(row) * 2 * time.Second) // even if the calls are far apart
 				require.LessOrEqual(t, timeToFail(t, renew), world.DefaultNodeTimeout)
 			}
 			w.Each((*world.Node).Resume)
