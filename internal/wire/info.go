@@ -55,9 +55,19 @@ const IntactKey = GreetingKey + "-intact"
 const FailoverKey = GreetingKey + "-failover"
 
 // StampKey follows the prefix in the key whose age dates the Sentinels' failover with this config-epoch, to the server with this
-// [Identity.Code]. It is stored empty, with a TTL of [StampLife].
-func StampKey(code string, epoch int64) string {
-	return fmt.Sprintf("%s-%s-%d", FailoverKey, code, epoch)
+// [Identity.Code] and these [PromotionCalls]. It is stored empty, with a TTL of [StampLife].
+func StampKey(code string, epoch, calls int64) string {
+	return fmt.Sprintf("%s-%s-%d-%d", FailoverKey, code, epoch, calls)
+}
+
+// PromotionCalls returns how often a server has executed REPLICAOF or SLAVEOF, by its reply to INFO commandstats.
+func PromotionCalls(stats string) (calls int64) {
+	for _, name := range []string{"cmdstat_replicaof", "cmdstat_slaveof"} {
+		var n int64
+		_, _ = fmt.Sscanf(InfoField(stats, name), "calls=%d", &n) // a command that was never called has no line
+		calls += n
+	}
+	return calls
 }
 
 // StampLife is far longer than [Oldest], so that a stamp whose TTL a script has capped looks older than any server.

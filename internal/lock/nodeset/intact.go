@@ -56,13 +56,14 @@ func (s *Set) readDeclaration(n *Node) <-chan struct{} {
 	r.mu.Unlock()
 
 	n.RefreshRole() // a primary gets another code when its first replica connects, as it does just after a restart
-	s.readStamp(n)  // it is answered first, so the callers that wait for the declaration wait for both
-	n.Query([]any{"get", s.IntactKey()}, s.Pulse.Now(), func(reply wire.Value, _ bool, err error) {
-		s.Guard.Declare(n.Index, reply.Text)
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.open, r.isDenied = nil, wire.DeniesKey(err) && !wire.DeniesDatabase(err)
-		close(open)
+	s.readStamp(n, func() {
+		n.Query([]any{"get", s.IntactKey()}, s.Pulse.Now(), func(reply wire.Value, _ bool, err error) {
+			s.Guard.Declare(n.Index, reply.Text)
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.open, r.isDenied = nil, wire.DeniesKey(err) && !wire.DeniesDatabase(err)
+			close(open)
+		})
 	})
 	return open
 }

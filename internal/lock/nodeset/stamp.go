@@ -11,19 +11,29 @@ import (
 // later Lockers read from its TTL.
 //
 // The server's own record would not do. If the Sentinels fail over from A to B and back, and A was never demoted, then A's record is
-// old, although A lacks the locks of B. But the Sentinels have a new config-epoch then, which is a part of the stamp's name.
+// old, although A lacks the locks of B. But the Sentinels have a new config-epoch then, and they have sent A another REPLICAOF NO ONE.
+// The stamp's name has both numbers, because each can recur: the epoch if the Sentinels lose their files, and A's count of that
+// command after CONFIG RESETSTAT.
 
 // readStamp tells the guard the age of the stamp of the node's latest failover, or else stores one. An error dates nothing.
-func (s *Set) readStamp(n *Node) {
+// It calls next once, and the node answers what next asks after the stamp.
+func (s *Set) readStamp(n *Node, next func()) {
 	id := n.Identity()
-	if n.Sentinels == nil || id.Unrecorded != nil { // the guard needs the record too
+	if n.Sentinels == nil || id.Unrecorded != nil || n.Sentinels.Epoch() <= 0 { // the guard needs the record too
+		next()
 		return
 	}
 	code, epoch := id.Code(), n.Sentinels.Epoch()
-	if epoch <= 0 {
-		return
-	}
-	key, life := s.cfg.Prefix+wire.StampKey(code, epoch), wire.StampLife.Milliseconds()
+	n.Query([]any{"info", "commandstats"}, s.Pulse.Now(), func(stats wire.Value, _ bool, err error) {
+		if err == nil && stats.Err() == nil {
+			s.readStampAt(n, s.cfg.Prefix+wire.StampKey(code, epoch, wire.PromotionCalls(stats.Text)), code, epoch)
+		}
+		next()
+	})
+}
+
+func (s *Set) readStampAt(n *Node, key, code string, epoch int64) {
+	life := wire.StampLife.Milliseconds()
 	n.Query([]any{"pttl", key}, s.Pulse.Now(), func(left wire.Value, _ bool, _ error) {
 		const missing = -2
 		switch {

@@ -40,6 +40,7 @@ type server struct {
 	role                   role
 	history, formerHistory string // master_replid and master_replid2
 	exports                int    // how often it has given slots away
+	promotions             int    // how often it was sent REPLICAOF NO ONE
 	hasLeft                bool   // it was removed from its Cluster
 	scripts                map[string]luascript.Script
 	asking                 map[*peers.Peer]bool // the clients whose latest command was ASKING
@@ -212,6 +213,9 @@ func (v *server) info(sections []string) string {
 			b.WriteString("# Errorstats\r\n")
 		case "commandstats":
 			b.WriteString("# Commandstats\r\n")
+			if v.promotions > 0 {
+				fmt.Fprintf(&b, "cmdstat_slaveof:calls=%d,usec=9\r\n", v.promotions)
+			}
 			if v.exports > 0 {
 				fmt.Fprintf(&b, "cmdstat_migrate:calls=%d\r\n", v.exports)
 			}

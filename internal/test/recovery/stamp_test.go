@@ -55,7 +55,27 @@ func afterAStampedFailover(t *testing.T, test func(t *testing.T, s *site, primar
 }
 
 // failOverAndBack is what the Sentinels tell if they have left the primary and returned to it, and it has noticed nothing.
-func (s *site) failOverAndBack() { s.locked(func() { s.epoch, s.failedAt = s.epoch+2, time.Now() }) }
+func (s *site) failOverAndBack() {
+	s.locked(func() {
+		s.epoch, s.failedAt = s.epoch+2, time.Now()
+		s.shards[0].primary.promotions++
+	})
+}
+
+func TestAnOldStampEndsNoPauseIfOneOfItsNumbersRecurs(t *testing.T) {
+	for name, forget := range map[string]func(s *site, primary *server){
+		"the Sentinels lost their files": func(s *site, _ *server) { s.epoch -= 2 },
+		"CONFIG RESETSTAT":               func(_ *site, primary *server) { primary.promotions-- },
+	} {
+		t.Run(name, func(t *testing.T) {
+			afterAStampedFailover(t, func(t *testing.T, s *site, primary *server) {
+				s.failOverAndBack()
+				s.locked(func() { forget(s, primary) })
+				require.ErrorIs(t, tryAsNewJob(t, s), redlock.ErrNoQuorum)
+			})
+		})
+	}
+}
 
 func TestAResetOfTheSentinelsBringsNoPauseBack(t *testing.T) {
 	afterAStampedFailover(t, func(t *testing.T, s *site, primary *server) {
@@ -116,7 +136,7 @@ func TestAStampDatesNoFailoverBeforeTheServersRecord(t *testing.T) {
 func TestAStampInTheFormatOfTheManualIsRead(t *testing.T) {
 	afterAStampedFailover(t, func(t *testing.T, s *site, primary *server) {
 		s.failOverAndBack()
-		key := fmt.Sprintf("redlock-greeting-failover-%.8s-3", primary.history)
+		key := fmt.Sprintf("redlock-greeting-failover-%.8s-3-1", primary.history)
 		require.NoError(t, primary.Server().Set(key, ""))
 		primary.Server().SetTTL(key, 3650*24*time.Hour)
 		time.Sleep(stampedPause)

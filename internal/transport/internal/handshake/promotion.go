@@ -2,7 +2,6 @@ package handshake
 
 import (
 	"errors"
-	"regexp"
 	"sync"
 	"sync/atomic"
 
@@ -140,10 +139,8 @@ func (p *Promotions) wasReplica(send SendFunc, id *wire.Identity, commands wire.
 	if refusal := commands.Err(); wire.IsPassing(refusal) {
 		return false, &wire.Unreached{Err: refusal}
 	}
-	return promotionCall.MatchString(commands.Text), nil
+	return wire.PromotionCalls(commands.Text) > 0, nil
 }
-
-var promotionCall = regexp.MustCompile(`(?m)^cmdstat_(replicaof|slaveof):calls=[1-9]`)
 
 // Promoted returns the server that has told this identity at heard.
 func (g *Greeter) Promoted(id *wire.Identity, heard clock.Instant) Promoted {
