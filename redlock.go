@@ -143,8 +143,8 @@ func (l *Locker) runRound(
 // ttl has the limits of [Locker.TryAcquire], and [MaxHold] shortens it.
 //
 // If too many nodes are silent or fail, Renew tries again, so that a short stall costs no lock. It does so for at most 3 s, a quarter of
-// [Lock.Validity] and a quarter of ttl, and not at all if the lock's previous renewal has failed. While calls for other locks of
-// the Locker keep failing, the 3 s count from the first of them.
+// [Lock.Validity] and a quarter of ttl, and not at all if the lock's previous renewal has failed. If any Renew of the Locker has
+// failed in the last 3 s, the 3 s count from the start of that series of failures.
 //
 // [Lock.Until] is then start + ttl − drift, where start is when the successful try was sent. It is earlier if a previous
 // renewal with a shorter TTL was cut off and may still arrive. A failed renewal never moves Until later, but a shorter ttl

@@ -26,9 +26,11 @@ type reading struct {
 }
 
 // ReadDeclarations is for a call that the guard has refused. It asks the nodes that are too young to vote on r whether their operator
-// has declared them intact, and reads their stamps (stamp.go). It waits for at most a round. An error declares nothing.
+// has declared them intact, and reads their stamps (stamp.go). It waits for at most a round, or two under Sentinel. An error
+// declares nothing.
 func (s *Set) ReadDeclarations(ctx context.Context, r guard.Request) {
 	var answers []<-chan struct{}
+	limit := s.TimeoutFor(r.TTL)
 	for i, n := range s.nodes {
 		if !s.Guard.MayBeDeclared(i, r, s.Now()) {
 			continue
@@ -36,8 +38,11 @@ func (s *Set) ReadDeclarations(ctx context.Context, r guard.Request) {
 		if answered := s.readDeclaration(n); answered != nil {
 			answers = append(answers, answered)
 		}
+		if n.Sentinels != nil { // the stamp's name takes a round trip of its own
+			limit = 2 * s.TimeoutFor(r.TTL)
+		}
 	}
-	end := s.Pulse.Now() + s.TimeoutFor(r.TTL)
+	end := s.Pulse.Now() + limit
 	for _, answered := range answers {
 		pulse.Receive(ctx, s.Pulse, end-s.Pulse.Now(), answered)
 	}

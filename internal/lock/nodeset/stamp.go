@@ -19,11 +19,14 @@ import (
 // It calls next once, and the node answers what next asks after the stamp.
 func (s *Set) readStamp(n *Node, next func()) {
 	id := n.Identity()
-	if n.Sentinels == nil || id.Unrecorded != nil || n.Sentinels.Epoch() <= 0 { // the guard needs the record too
+	code, epoch := id.Code(), int64(0)
+	if n.Sentinels != nil {
+		epoch = n.Sentinels.Epoch()
+	}
+	if epoch <= 0 || id.Unrecorded != nil { // the guard needs the record too
 		next()
 		return
 	}
-	code, epoch := id.Code(), n.Sentinels.Epoch()
 	n.Query([]any{"info", "commandstats"}, s.Pulse.Now(), func(stats wire.Value, _ bool, err error) {
 		if err == nil && stats.Err() == nil {
 			s.readStampAt(n, s.cfg.Prefix+wire.StampKey(code, epoch, wire.PromotionCalls(stats.Text)), code, epoch)

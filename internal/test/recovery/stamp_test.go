@@ -160,3 +160,16 @@ func TestNoStampIsStoredWithoutAFailoverOrByACallThatIsGranted(t *testing.T) {
 		require.Empty(t, stampsOn(sh.primary))
 	})
 }
+
+func TestADistantJobReadsTheStampInTime(t *testing.T) {
+	afterAStampedFailover(t, func(t *testing.T, s *site, primary *server) {
+		s.resetSentinels()
+		l, _ := setUp{kind: sentinelSet, byURL: true}.open(s)
+		time.Sleep(time.Second)
+		primary.Delay(world.DefaultNodeTimeout * 2 / 3)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		_, err := l.TryAcquire(ctx, "job", stampedTTL)
+		require.NoError(t, err)
+	})
+}
