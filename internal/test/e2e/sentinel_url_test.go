@@ -87,7 +87,7 @@ func TestSentinelURLHasNoPauseAgainAfterAResetOfTheSentinels(t *testing.T) {
 	}
 	primary := plainClient(t, set.Primary())
 	whole := pauseOfANewLocker()
-	eventually(t, func() bool { return len(primary.Keys(t.Context(), "redlock-greeting-failover-*-1").Val()) > 0 }, "the stamp")
+	eventually(t, func() bool { return len(primary.Keys(t.Context(), "redlock-greeting-failover-*-*-[1-9]").Val()) > 0 }, "the stamp")
 
 	time.Sleep(8 * time.Second)
 	plainly(t, set.Sentinels(), "sentinel", "reset", "locks")
