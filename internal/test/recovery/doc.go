@@ -12,6 +12,5 @@
 // holds a mutex while it asks the Sentinels. So its Sentinels answer immediately, and have no faults.
 //
 // recovery_test.go has the set-ups and the comparison, events_test.go what happens, traffic_test.go what the Locker does
-// meanwhile, and exam_test.go the measurements. The other files are the servers: site_test.go has the network, server_test.go
-// one server, and sentinel_test.go and cluster_test.go what servers do together.
+// meanwhile, and exam_test.go the measurements. site_test.go adapts the servers of package fakesite.
 package recovery

@@ -10,14 +10,8 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/fakesite"
 	"github.com/redlock-go/redlock/internal/test/world"
-)
-
-// The replies of a server that refuses writes.
-const (
-	noReplicas  = "NOREPLICAS Not enough good replicas to write."
-	cannotSave  = "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk."
-	outOfMemory = "OOM command not allowed when used memory > 'maxmemory'."
 )
 
 // story makes the events of one run. Only one goroutine calls its methods, so the seed decides all events. Faults
@@ -74,7 +68,7 @@ func (s *story) chapter(l *redlock.Locker) {
 // next makes one event happen, and lets some time pass.
 func (s *story) next() {
 	events := append(s.faultKinds(), s.peak, s.restart, s.failover, s.brokenSubscriptions)
-	if s.site.kind == cluster && s.flip() { // often, since most faults make the Locker forget what it knew of the slots
+	if s.site.Kind == fakesite.Cluster && s.flip() { // often, since most faults make the Locker forget what it knew of the slots
 		events = []func(){s.newShard, s.newShard, s.removedShard, s.resharding, s.abandonedShard}
 	}
 	if s.hasFaultySentinels {
@@ -85,29 +79,29 @@ func (s *story) next() {
 }
 
 // victims returns one primary, or sometimes all.
-func (s *story) victims() []*server {
-	all := s.site.primaries()
+func (s *story) victims() []*fakesite.Server {
+	all := s.site.Primaries()
 	if s.random.IntN(4) == 0 {
 		return all
 	}
-	return []*server{pick(s, all...)}
+	return []*fakesite.Server{pick(s, all...)}
 }
 
 // fault calls set with true for each server now, and with false after a random time. set runs with site.mu held.
-func (s *story) fault(what string, servers []*server, set func(v *server, isOn bool)) {
+func (s *story) fault(what string, servers []*fakesite.Server, set func(v *fakesite.Server, isOn bool)) {
 	lasts := s.between(100*time.Millisecond, 30*time.Second)
 	for _, v := range servers {
 		s.note("%s %s for %v", v.Addr, what, lasts)
-		s.site.locked(func() { set(v, true) })
+		s.site.Locked(func() { set(v, true) })
 		s.faults.Go(func() {
 			time.Sleep(lasts)
-			s.site.locked(func() { set(v, false) })
+			s.site.Locked(func() { set(v, false) })
 		})
 	}
 }
 
 // mayCut breaks the connections to the servers half of the time, so that a fault of new connections shows.
-func (s *story) mayCut(servers []*server) {
+func (s *story) mayCut(servers []*fakesite.Server) {
 	if s.flip() {
 		s.note("their connections break")
 		for _, v := range servers {
@@ -118,21 +112,21 @@ func (s *story) mayCut(servers []*server) {
 
 func (s *story) slowDials() {
 	servers, takes := s.victims(), s.between(world.DefaultNodeTimeout/4, 15*world.DefaultNodeTimeout)
-	s.fault(fmt.Sprint("takes ", takes, " to dial"), servers, func(v *server, isOn bool) {
-		v.dialTime = 0
+	s.fault(fmt.Sprint("takes ", takes, " to dial"), servers, func(v *fakesite.Server, isOn bool) {
+		v.DialTime = 0
 		if isOn {
-			v.dialTime = takes
+			v.DialTime = takes
 		}
 	})
 	s.mayCut(servers)
 }
 
 func (s *story) refusedWrites() {
-	refusal := pick(s, noReplicas, cannotSave, outOfMemory)
-	s.fault("answers writes with "+strings.Fields(refusal)[0], s.victims(), func(v *server, isOn bool) {
-		v.refusal = ""
+	refusal := pick(s, fakesite.NoReplicas, fakesite.CannotSave, fakesite.OutOfMemory)
+	s.fault("answers writes with "+strings.Fields(refusal)[0], s.victims(), func(v *fakesite.Server, isOn bool) {
+		v.Refusal = ""
 		if isOn {
-			v.refusal = refusal
+			v.Refusal = refusal
 		}
 	})
 }
@@ -141,13 +135,13 @@ func (s *story) pausedWrites() {
 	lasts := s.between(100*time.Millisecond, 30*time.Second)
 	for _, v := range s.victims() {
 		s.note("%s pauses writes for %v", v.Addr, lasts)
-		s.site.locked(func() { v.pausedUntil = time.Now().Add(lasts) })
+		s.site.Locked(func() { v.PausedUntil = time.Now().Add(lasts) })
 	}
 	s.faults.Go(func() { time.Sleep(lasts) })
 }
 
 func (s *story) hang() {
-	s.fault("hangs", s.victims(), func(v *server, isOn bool) {
+	s.fault("hangs", s.victims(), func(v *fakesite.Server, isOn bool) {
 		if isOn {
 			v.Hang()
 		} else {
@@ -158,13 +152,13 @@ func (s *story) hang() {
 
 func (s *story) refusedLogins() {
 	servers := s.victims()
-	s.fault("refuses logins", servers, func(v *server, isOn bool) { v.refusesLogin = isOn })
+	s.fault("refuses logins", servers, func(v *fakesite.Server, isOn bool) { v.RefusesLogin = isOn })
 	s.mayCut(servers)
 }
 
 func (s *story) brokenSubscriptions() {
 	s.note("all subscriptions break")
-	s.site.breakSubscriptions()
+	s.site.BreakSubscriptions()
 }
 
 func (s *story) peak() {
@@ -175,78 +169,77 @@ func (s *story) peak() {
 
 func (s *story) restart() { s.restartAll(s.victims()) }
 
-func (s *story) sentinelOutage() { s.restartAll(s.site.sentinels[s.random.IntN(3):]) }
+func (s *story) sentinelOutage() { s.restartAll(s.site.Sentinels[s.random.IntN(3):]) }
 
-func (s *story) restartAll(servers []*server) {
+func (s *story) restartAll(servers []*fakesite.Server) {
 	down, keepsKeys := s.between(time.Millisecond, 20*time.Second), s.flip()
 	for _, v := range servers {
 		s.note("%s restarts after %v (keeps its keys: %t)", v.Addr, down, keepsKeys)
-		v.Stop()
+		v.Crash()
 	}
 	time.Sleep(down)
 	for _, v := range servers {
-		v.start(keepsKeys)
+		v.Boot(keepsKeys)
 	}
 }
 
 // failover replaces a primary by its replica, as planned or after a crash. The address of an independent server follows
 // some time later, as with a managed service.
 func (s *story) failover() {
-	sh, isPlanned, takes := pick(s, s.site.shards...), s.flip(), s.between(10*time.Millisecond, 20*time.Second)
-	former := sh.primary
-	s.note("%s fails over to %s in %v (planned: %t)", former.Addr, sh.replica.Addr, takes, isPlanned)
+	sh, isPlanned, takes := pick(s, s.site.Shards...), s.flip(), s.between(10*time.Millisecond, 20*time.Second)
+	former := sh.Primary
+	s.note("%s fails over to %s in %v (planned: %t)", former.Addr, sh.Replica.Addr, takes, isPlanned)
 	if !isPlanned {
-		former.Stop()
+		former.Crash()
 		time.Sleep(takes / 2)
 	}
 	s.site.promote(sh, isPlanned)
-	s.site.announce(sh)
 	time.Sleep(takes / 2)
 	s.site.leadAway(sh)
 	if !isPlanned {
-		former.start(false)
+		former.Boot(false)
 	}
 }
 
 // newShard adds a shard, whose first dial may be slow, and gives it slots.
 func (s *story) newShard() {
-	added := s.site.addShard()
-	s.note("%s joins", added.primary.Addr)
+	added := s.site.AddShard()
+	s.note("%s joins", added.Primary.Addr)
 	if s.flip() {
-		added.primary.StartedAgo(0)
+		added.Primary.StartedAgo(0)
 	}
 	if s.random.IntN(4) > 0 {
 		takes := s.between(world.DefaultNodeTimeout/4, world.DefaultNodeTimeout/2)
 		s.note("its first dial takes %v", takes)
-		s.site.locked(func() { added.primary.firstDialTime = takes })
+		s.site.Locked(func() { added.Primary.FirstDialTime = takes })
 	}
 	s.moveSome(added)
 }
 
 // abandonedShard adds a shard, and removes it while it imports its first slots. So it votes, but the primaries never change.
 func (s *story) abandonedShard() {
-	added, r := s.site.addShard(), s.random.IntN(ranges)
-	s.note("%s imports range %d for a second, and leaves", added.primary.Addr, r)
-	s.site.locked(func() { s.site.importers[r] = added })
+	added, r := s.site.AddShard(), s.random.IntN(fakesite.Ranges)
+	s.note("%s imports range %d for a second, and leaves", added.Primary.Addr, r)
+	s.site.Locked(func() { s.site.Importers[r] = added })
 	s.traffic.visit(r)
 	time.Sleep(time.Second)
-	s.site.locked(func() { s.site.importers[r] = nil })
-	s.site.remove(added)
+	s.site.Locked(func() { s.site.Importers[r] = nil })
+	s.site.Remove(added)
 }
 
-func (s *story) resharding() { s.moveSome(pick(s, s.site.shards...)) }
+func (s *story) resharding() { s.moveSome(pick(s, s.site.Shards...)) }
 
-func (s *story) moveSome(to *shard) {
-	for _, r := range s.random.Perm(ranges)[:3+s.random.IntN(3)] {
-		if s.site.owners[r] != to {
+func (s *story) moveSome(to *fakesite.Shard) {
+	for _, r := range s.random.Perm(fakesite.Ranges)[:3+s.random.IntN(3)] {
+		if s.site.Owners[r] != to {
 			s.move(r, to)
 		}
 	}
 }
 
-func (s *story) move(r int, to *shard) {
+func (s *story) move(r int, to *fakesite.Shard) {
 	takes := s.between(time.Millisecond, time.Second)
-	s.note("range %d moves from %s to %s in %v", r, s.site.owners[r].primary.Addr, to.primary.Addr, takes)
+	s.note("range %d moves from %s to %s in %v", r, s.site.Owners[r].Primary.Addr, to.Primary.Addr, takes)
 	s.traffic.visit(r)
 	time.Sleep(10 * time.Millisecond)
 	s.site.move(r, to, takes)
@@ -256,21 +249,21 @@ func (s *story) move(r int, to *shard) {
 
 // removedShard empties and removes a shard, but never the first, so that an address of the old Locker stays in the Cluster.
 func (s *story) removedShard() {
-	if len(s.site.shards) == 1 {
+	if len(s.site.Shards) == 1 {
 		return
 	}
-	leaving := pick(s, s.site.shards[1:]...)
-	others := slices.DeleteFunc(slices.Clone(s.site.shards), func(sh *shard) bool { return sh == leaving })
-	for r, owner := range s.site.owners {
+	leaving := pick(s, s.site.Shards[1:]...)
+	others := slices.DeleteFunc(slices.Clone(s.site.Shards), func(sh *fakesite.Shard) bool { return sh == leaving })
+	for r, owner := range s.site.Owners {
 		if owner == leaving {
 			s.move(r, pick(s, others...))
 		}
 	}
 	stops := s.flip()
-	s.note("%s leaves (stops: %t)", leaving.primary.Addr, stops)
-	s.site.remove(leaving)
+	s.note("%s leaves (stops: %t)", leaving.Primary.Addr, stops)
+	s.site.Remove(leaving)
 	if stops {
-		leaving.primary.Stop()
-		leaving.replica.Stop()
+		leaving.Primary.Crash()
+		leaving.Replica.Crash()
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/fakesite"
 )
 
 // result is how good a Locker is while nothing fails.
@@ -42,12 +43,12 @@ func examine(s *site, l *redlock.Locker, openRival func() (*redlock.Locker, func
 	r.checkDebts(l)
 	closeRival()
 
-	commands, dials := s.commands.Load(), s.dials.Load()
+	commands, dials := s.Commands.Load(), s.Dials.Load()
 	time.Sleep(time.Minute)
 	synctest.Wait()
-	r.commands, r.dials = int(s.commands.Load()-commands), int(s.dials.Load()-dials)
-	r.connections, r.goroutines = int(s.connections.Load()), goroutinesOfClients()
-	r.subscriptions = len(s.subscriptions())
+	r.commands, r.dials = int(s.Commands.Load()-commands), int(s.Dials.Load()-dials)
+	r.connections, r.goroutines = int(s.Connections.Load()), goroutinesOfClients()
+	r.subscriptions = len(s.Subscriptions())
 
 	// These come last, because a fault may clear a wrong verdict.
 	r.failOver(s, l)
@@ -61,11 +62,11 @@ const settle = 15 * time.Second
 // useFreeKeys tries each kind of lock, and in a Cluster each range of slots.
 func useFreeKeys(s *site, l *redlock.Locker) (err error) {
 	keys := 3
-	if s.kind == cluster {
-		keys = ranges
+	if s.Kind == fakesite.Cluster {
+		keys = fakesite.Ranges
 	}
 	for i := range keys {
-		err = errors.Join(err, useFreeKey(s, l, keyIn(i, "free"), kindOfLock(i)))
+		err = errors.Join(err, useFreeKey(s, l, fakesite.KeyIn(i, "free"), kindOfLock(i)))
 	}
 	return err
 }
@@ -78,7 +79,7 @@ func useFreeKey(s *site, l *redlock.Locker, key string, kind []redlock.AcquireOp
 		return err
 	}
 	time.Sleep(10 * time.Millisecond)
-	if votes, want := k.Nodes(), len(s.homesOf(key)); votes != want {
+	if votes, want := k.Nodes(), len(s.HomesOf(key)); votes != want {
 		return fmt.Errorf("%q is held on %d nodes of %d", key, votes, want)
 	}
 	if err := k.Renew(ctx, ttl); err != nil {
@@ -94,22 +95,22 @@ func useFreeKey(s *site, l *redlock.Locker, key string, kind []redlock.AcquireOp
 // out, and so are slots that have moved, which a Link still judges by their former owner. A slot that has moved to that
 // primary puts all stamps in doubt for up to 30 s.
 func commandsPerLock(s *site, l *redlock.Locker) (most int) {
-	mayLackStamps := s.kind == cluster && slices.ContainsFunc(s.servers, func(v *server) bool { return v.hadSlowDial.Load() })
+	mayLackStamps := s.Kind == fakesite.Cluster && slices.ContainsFunc(s.Servers, func(v *fakesite.Server) bool { return v.HadSlowDial.Load() })
 	if mayLackStamps {
 		time.Sleep(31 * time.Second)
 	}
-	ctx, isCounted := context.Background(), map[*shard]bool{}
-	for r, sh := range s.owners {
-		if isCounted[sh] || mayLackStamps && (sh.primary.hadSlowDial.Load() || s.hasMoved[r]) {
+	ctx, isCounted := context.Background(), map[*fakesite.Shard]bool{}
+	for r, sh := range s.Owners {
+		if isCounted[sh] || mayLackStamps && (sh.Primary.HadSlowDial.Load() || s.hasMoved[r]) {
 			continue
 		}
 		isCounted[sh] = true
 		least := math.MaxInt // which fails the comparison if no lock is granted
 		for range 5 {
-			before := s.commands.Load()
-			if k, err := l.TryAcquire(ctx, keyIn(r, "counted"), ttl); err == nil && k.Release(ctx) == nil {
+			before := s.Commands.Load()
+			if k, err := l.TryAcquire(ctx, fakesite.KeyIn(r, "counted"), ttl); err == nil && k.Release(ctx) == nil {
 				time.Sleep(10 * time.Millisecond)
-				least = min(least, int(s.commands.Load()-before))
+				least = min(least, int(s.Commands.Load()-before))
 			}
 		}
 		most = max(most, least)
@@ -119,18 +120,17 @@ func commandsPerLock(s *site, l *redlock.Locker) (most int) {
 
 // failOver replaces a primary as planned, and measures how long the Locker takes to follow.
 func (r *result) failOver(s *site, l *redlock.Locker) {
-	sh, began := s.owners[0], time.Now()
-	s.locked(func() { sh.replica.exports = 0 }) // or its past as a primary would cause a pause in only one of the exams
+	sh, began := s.Owners[0], time.Now()
+	s.Locked(func() { sh.Replica.Exports = 0 }) // or its past as a primary would cause a pause in only one of the exams
 	s.promote(sh, true)
-	s.announce(sh)
 	s.leadAway(sh)
 	// This call does not count, because its result depends on whether the Locker has noticed the failover by itself.
-	_ = lockOn(sh.primary, l, keyIn(0, "first"))
+	_ = lockOn(sh.Primary, l, fakesite.KeyIn(0, "first"))
 	var err error
 	for i := 0; r.failover < calm; i++ {
 		time.Sleep(failoverStep)
 		r.failover = time.Since(began)
-		if err = lockOn(sh.primary, l, keyIn(0, fmt.Sprint("moved-", i))); err == nil {
+		if err = lockOn(sh.Primary, l, fakesite.KeyIn(0, fmt.Sprint("moved-", i))); err == nil {
 			return
 		}
 	}
@@ -138,7 +138,7 @@ func (r *result) failOver(s *site, l *redlock.Locker) {
 }
 
 // lockOn acquires and releases a key, which must reach v.
-func lockOn(v *server, l *redlock.Locker, key string) error {
+func lockOn(v *fakesite.Server, l *redlock.Locker, key string) error {
 	return l.TryDo(context.Background(), key, ttl, func(context.Context, *redlock.Lock) error {
 		time.Sleep(10 * time.Millisecond)
 		_, err := v.Server().Get(key)
@@ -151,7 +151,7 @@ const failoverStep = 500 * time.Millisecond
 
 // subscribeAgain breaks all subscriptions during a wait. They must be back before the wait ends.
 func subscribeAgain(s *site, l *redlock.Locker) error {
-	key := keyIn(0, "occupied")
+	key := fakesite.KeyIn(0, "occupied")
 	s.occupy(key, ttl)
 	ctx, cancel := context.WithTimeout(context.Background(), ttl)
 	var waiter sync.WaitGroup
@@ -159,10 +159,10 @@ func subscribeAgain(s *site, l *redlock.Locker) error {
 	defer cancel()
 	waiter.Go(func() { _, _ = l.Acquire(ctx, key, ttl) }) // is cancelled before the key expires
 	time.Sleep(time.Second)
-	before := len(s.subscriptions())
-	s.breakSubscriptions()
+	before := len(s.Subscriptions())
+	s.BreakSubscriptions()
 	time.Sleep(6 * time.Second) // a subscription to a Sentinel is renewed after 5 s
-	if after := len(s.subscriptions()); before == 0 || after < before {
+	if after := len(s.Subscriptions()); before == 0 || after < before {
 		return fmt.Errorf("%d of %d broken subscriptions are back", after, before)
 	}
 	return nil
@@ -172,9 +172,9 @@ func subscribeAgain(s *site, l *redlock.Locker) error {
 func (r *result) handOver(holder, waiter *redlock.Locker, name string) {
 	var mu sync.Mutex
 	var pairs sync.WaitGroup
-	for i := 0; i < ranges; i += 4 {
+	for i := 0; i < fakesite.Ranges; i += 4 {
 		pairs.Go(func() {
-			took, err := timeHandover(holder, waiter, keyIn(i, name), 300*time.Millisecond+time.Duration(i)*37*time.Millisecond)
+			took, err := timeHandover(holder, waiter, fakesite.KeyIn(i, name), 300*time.Millisecond+time.Duration(i)*37*time.Millisecond)
 			mu.Lock()
 			defer mu.Unlock()
 			r.handover = max(r.handover, took)

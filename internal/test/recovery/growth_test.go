@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/fakesite"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -23,14 +24,14 @@ func TestAKeyThatHasMovedToANewShardIsLostOnlyIfThatWasFlushed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for _, want := range []error{nil, redlock.ErrLost} {
 				world.Run(t, 0, func(t *testing.T, w *world.World) {
-					s := newSite(w, cluster, 3)
-					l, _ := setUp{kind: cluster, byURL: true}.open(s)
-					k := w.Hold(l, keyIn(0, "job"), time.Hour)
+					s := newSite(w, fakesite.Cluster, 3)
+					l, _ := setUp{kind: fakesite.Cluster, byURL: true}.open(s)
+					k := w.Hold(l, fakesite.KeyIn(0, "job"), time.Hour)
 					time.Sleep(time.Second)
-					added := s.addShard()
+					added := s.AddShard()
 					s.move(0, added, 0)
 					if want != nil {
-						added.primary.Server().FlushAll()
+						added.Primary.Server().FlushAll()
 					}
 					require.ErrorIs(t, next(t, k), want)
 				})

@@ -9,14 +9,15 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/seam"
+	"github.com/redlock-go/redlock/internal/test/fakesite"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
 // withSentinelURL runs a test with a Sentinel set, and a Locker that has its URL.
 func withSentinelURL(t *testing.T, test func(t *testing.T, s *site, l *redlock.Locker), opts ...redlock.Option) {
 	world.Run(t, 0, func(t *testing.T, w *world.World) {
-		s := newSite(w, sentinelSet, 1)
-		l, _ := setUp{kind: sentinelSet, byURL: true}.open(s, opts...)
+		s := newSite(w, fakesite.SentinelSet, 1)
+		l, _ := setUp{kind: fakesite.SentinelSet, byURL: true}.open(s, opts...)
 		test(t, s, l)
 	})
 }
@@ -25,9 +26,9 @@ func TestRenewalsAndAcquiresFailWhileMostSentinelsAreSilentEvenWithoutTheGuard(t
 	withSentinelURL(t, func(t *testing.T, s *site, l *redlock.Locker) {
 		held, err := l.TryAcquire(t.Context(), "held", time.Hour)
 		require.NoError(t, err)
-		silent := s.sentinels[1:]
+		silent := s.Sentinels[1:]
 		for _, v := range silent {
-			v.Stop()
+			v.Crash()
 		}
 		time.Sleep(2*time.Second + time.Millisecond)
 		renewErr := held.Renew(t.Context(), time.Hour)
@@ -38,11 +39,11 @@ func TestRenewalsAndAcquiresFailWhileMostSentinelsAreSilentEvenWithoutTheGuard(t
 			require.ErrorContains(t, err, silent[1].Addr)
 		}
 
-		dials, commands := s.dials.Load(), s.commands.Load()
+		dials, commands := s.Dials.Load(), s.Commands.Load()
 		time.Sleep(time.Minute)
-		t.Logf("a minute of the outage: %d dials, %d commands", s.dials.Load()-dials, s.commands.Load()-commands)
+		t.Logf("a minute of the outage: %d dials, %d commands", s.Dials.Load()-dials, s.Commands.Load()-commands)
 
-		silent[0].start(true)
+		silent[0].Boot(true)
 		time.Sleep(settle)
 		require.NoError(t, held.Renew(t.Context(), time.Hour))
 		require.NoError(t, useFreeKeys(s, l))
@@ -57,12 +58,12 @@ func TestLockOutlivesAnOutageOfAllSentinelsForHalfItsTTLButNotALongerOne(t *test
 				held, err := l.TryAcquire(t.Context(), "held", ttl, redlock.AutoRenew())
 				require.NoError(t, err)
 				time.Sleep(ttl + phase)
-				for _, v := range s.sentinels {
-					v.Stop()
+				for _, v := range s.Sentinels {
+					v.Crash()
 				}
 				time.Sleep(outage)
-				for _, v := range s.sentinels {
-					v.start(true)
+				for _, v := range s.Sentinels {
+					v.Boot(true)
 				}
 				time.Sleep(ttl)
 				require.Equal(t, isLost, held.Err() != nil, "an outage of %v after %v: %v", outage, phase, held.Err())
@@ -73,10 +74,10 @@ func TestLockOutlivesAnOutageOfAllSentinelsForHalfItsTTLButNotALongerOne(t *test
 
 func TestAHoldThatNobodyHasChosenOutlastsTheLagOfOtherSentinelsAfterAPause(t *testing.T) {
 	withSentinelURL(t, func(t *testing.T, s *site, _ *redlock.Locker) {
-		primary := s.primaries()[0]
-		primary.Stop()
-		primary.start(false)
-		l, _ := setUp{kind: sentinelSet, byURL: true}.open(s, redlock.WithLogger(slog.New(slog.DiscardHandler)))
+		primary := s.Primaries()[0]
+		primary.Crash()
+		primary.Boot(false)
+		l, _ := setUp{kind: fakesite.SentinelSet, byURL: true}.open(s, redlock.WithLogger(slog.New(slog.DiscardHandler)))
 		for _, want := range []time.Duration{6 * time.Second, time.Second} {
 			k, err := l.TryAcquire(t.Context(), "tick", 5*time.Second, redlock.MinHold(time.Second),
 				seam.HoldAfterPause.(redlock.AcquireOption))

@@ -17,6 +17,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/seam"
+	"github.com/redlock-go/redlock/internal/test/fakesite"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/quiet"
 	"github.com/redlock-go/redlock/internal/test/world"
@@ -31,7 +32,7 @@ const chapters = 3
 // setUp is a kind of site, and the way to it.
 type setUp struct {
 	name    string
-	kind    kind
+	kind    fakesite.Kind
 	shards  int
 	byURL   bool
 	row     string // in the table of quiet traffic; "" if that has none
@@ -39,14 +40,14 @@ type setUp struct {
 }
 
 var setUps = []setUp{
-	{"server by URL", independent, 1, true, "one server", 10},
-	{"server by client", independent, 1, false, "a given client", 10},
-	{"three by URL", independent, 3, true, "three servers", 10},
-	{"three by client", independent, 3, false, "three servers", 10},
-	{"Sentinel by URL", sentinelSet, 1, true, "a Sentinel URL", 10},
-	{"Sentinel by client", sentinelSet, 1, false, "", 10},
-	{"Cluster by URL", cluster, 3, true, "a Cluster's URL", 30},
-	{"Cluster by client", cluster, 3, false, "a Cluster's URL", 10},
+	{"server by URL", fakesite.Independent, 1, true, "one server", 10},
+	{"server by client", fakesite.Independent, 1, false, "a given client", 10},
+	{"three by URL", fakesite.Independent, 3, true, "three servers", 10},
+	{"three by client", fakesite.Independent, 3, false, "three servers", 10},
+	{"Sentinel by URL", fakesite.SentinelSet, 1, true, "a Sentinel URL", 10},
+	{"Sentinel by client", fakesite.SentinelSet, 1, false, "", 10},
+	{"Cluster by URL", fakesite.Cluster, 3, true, "a Cluster's URL", 30},
+	{"Cluster by client", fakesite.Cluster, 3, false, "a Cluster's URL", 10},
 }
 
 // seedCount returns how many seeds a test should run.
@@ -72,7 +73,9 @@ func TestOnceTheFaultsAreOverAnOldLockerIsAsGoodAsANewOne(t *testing.T) {
 }
 
 // isPooled reports whether the Locker's commands go through the pools of go-redis.
-func (u setUp) isPooled() bool { return u.kind == cluster || u.kind == sentinelSet && !u.byURL }
+func (u setUp) isPooled() bool {
+	return u.kind == fakesite.Cluster || u.kind == fakesite.SentinelSet && !u.byURL
+}
 
 // run tries one seed.
 func (u setUp) run(t *testing.T, w *world.World) {
@@ -81,7 +84,7 @@ func (u setUp) run(t *testing.T, w *world.World) {
 	}
 	s := newSite(w, u.kind, u.shards)
 	events := &story{site: s, random: rand.New(w.Dice.Split()), began: time.Now()}
-	events.hasFaultySentinels = u.kind == sentinelSet && u.byURL
+	events.hasFaultySentinels = u.kind == fakesite.SentinelSet && u.byURL
 	defer func() {
 		if t.Failed() {
 			t.Logf("events:\n%v", events)
@@ -106,7 +109,7 @@ func (u setUp) run(t *testing.T, w *world.World) {
 	got.perLock = max(got.perLock, perLock)
 	closeOld()
 	time.Sleep(settle)
-	assert.Zero(t, s.connections.Load(), "connections that outlast the old Locker and its clients")
+	assert.Zero(t, s.Connections.Load(), "connections that outlast the old Locker and its clients")
 	time.Sleep(calm) // after the failover of the exam
 	s.forgetSlowDials()
 	fresh, _ := open()
@@ -128,7 +131,7 @@ func (u setUp) compare(t *testing.T, s *site, old, fresh result) {
 	assert.InDelta(t, fresh.connections, old.connections, float64(spare.connections), "open connections")
 	assert.LessOrEqual(t, len(old.goroutines), len(fresh.goroutines)+spare.goroutines, strings.Join(old.goroutines, "\n\n"))
 	if u.row != "" {
-		most := quiet.Idle(u.row).Commands * max(u.shards, len(s.shards)) / u.shards
+		most := quiet.Idle(u.row).Commands * max(u.shards, len(s.Shards)) / u.shards
 		assert.LessOrEqual(t, old.commands, most+spare.commands, "commands in an idle minute, by the table of quiet traffic")
 	}
 }
@@ -142,9 +145,9 @@ func (u setUp) allowance(s *site) (a allowance) {
 		return a
 	}
 	// A pool keeps the connections that it once needed. A client has two for each server, and a URL has one of the default size.
-	a.connections = max(2*poolSize, 5*runtime.GOMAXPROCS(0)) * len(s.servers)
+	a.connections = max(2*poolSize, 5*runtime.GOMAXPROCS(0)) * len(s.Servers)
 	a.goroutines = 11 // a node keeps one for each of the up to twelve pipelines that it once had open at a time
-	if u.kind == cluster {
+	if u.kind == fakesite.Cluster {
 		// Two discoveries ask three random servers each for the slots, and go-redis asks one. Each may need a new
 		// connection, which a URL asks for its run.
 		a.dials, a.commands = 7, 7
@@ -183,9 +186,9 @@ func (u setUp) urls(addrs []string) (urls []string) {
 	const login = "://:" + password + "@"
 	others := url.Values{"addr": addrs[1:]}.Encode()
 	switch u.kind {
-	case sentinelSet:
-		return []string{"redis+sentinel://" + addrs[0] + "?master_name=" + masterName + "&password=" + password + "&" + others}
-	case cluster:
+	case fakesite.SentinelSet:
+		return []string{"redis+sentinel://" + addrs[0] + "?master_name=" + fakesite.MasterName + "&password=" + password + "&" + others}
+	case fakesite.Cluster:
 		return []string{"redis+cluster" + login + addrs[0] + "?" + others}
 	}
 	for _, addr := range addrs {
@@ -197,18 +200,18 @@ func (u setUp) urls(addrs []string) (urls []string) {
 // clients returns clients with the timeouts that docs/sentinel-cluster.md advises.
 func (u setUp) clients(s *site, addrs []string) (clients []redis.UniversalClient) {
 	switch u.kind {
-	case sentinelSet:
+	case fakesite.SentinelSet:
 		return append(clients, redis.NewFailoverClient(&redis.FailoverOptions{
-			MasterName: masterName, SentinelAddrs: addrs, Password: password, Dialer: s.dial,
+			MasterName: fakesite.MasterName, SentinelAddrs: addrs, Password: password, Dialer: s.Dial,
 			DialTimeout: time.Second, ReadTimeout: 500 * time.Millisecond, PoolSize: poolSize,
 		}))
-	case cluster:
+	case fakesite.Cluster:
 		return append(clients, redis.NewClusterClient(&redis.ClusterOptions{
-			Addrs: addrs, Password: password, Dialer: s.dial, DialTimeout: time.Second, ReadTimeout: time.Second, PoolSize: poolSize,
+			Addrs: addrs, Password: password, Dialer: s.Dial, DialTimeout: time.Second, ReadTimeout: time.Second, PoolSize: poolSize,
 		}))
 	}
 	for _, addr := range addrs {
-		clients = append(clients, redis.NewClient(&redis.Options{Addr: addr, Password: password, Dialer: s.dial, PoolSize: poolSize}))
+		clients = append(clients, redis.NewClient(&redis.Options{Addr: addr, Password: password, Dialer: s.Dial, PoolSize: poolSize}))
 	}
 	return clients
 }

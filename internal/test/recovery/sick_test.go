@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/test/fakesite"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -32,33 +33,33 @@ const (
 var sicknesses = []sickness{full, unableToSave, withoutReplicas, demoted, hung, pausing, slowToDial, refusingLogins, crashing}
 
 // run makes a server sick at least until ctx ends.
-func (s sickness) run(ctx context.Context, v *server) {
+func (s sickness) run(ctx context.Context, site *site, v *fakesite.Server) {
 	switch s {
 	case dead:
-		v.Stop()
+		v.Crash()
 	case full:
-		v.site.locked(func() { v.refusal = outOfMemory })
+		site.Locked(func() { v.Refusal = fakesite.OutOfMemory })
 	case unableToSave:
-		v.site.locked(func() { v.refusal = cannotSave })
+		site.Locked(func() { v.Refusal = fakesite.CannotSave })
 	case withoutReplicas:
-		v.site.locked(func() { v.refusal = noReplicas })
+		site.Locked(func() { v.Refusal = fakesite.NoReplicas })
 	case demoted:
-		v.site.locked(func() { v.role = replica })
+		site.Locked(func() { v.Role = fakesite.Replica })
 	case hung:
 		v.Hang()
 		<-ctx.Done()
 		v.Resume()
 	case pausing:
-		v.site.locked(func() { v.pausedUntil = time.Now().Add(time.Minute) })
+		site.Locked(func() { v.PausedUntil = time.Now().Add(time.Minute) })
 	case slowToDial:
-		v.site.locked(func() { v.dialTime = 15 * world.DefaultNodeTimeout })
+		site.Locked(func() { v.DialTime = 15 * world.DefaultNodeTimeout })
 	case refusingLogins:
-		v.site.locked(func() { v.refusesLogin = true })
+		site.Locked(func() { v.RefusesLogin = true })
 	case crashing:
 		for ctx.Err() == nil {
-			v.Stop()
+			v.Crash()
 			time.Sleep(100 * time.Millisecond)
-			v.start(false)
+			v.Boot(false)
 			clock.Sleep(ctx, 2*time.Second)
 		}
 	}

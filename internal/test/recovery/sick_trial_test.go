@@ -15,6 +15,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/seam"
+	"github.com/redlock-go/redlock/internal/test/fakesite"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -88,7 +89,7 @@ type trial struct {
 
 // try returns the cost of a sickness on servers of its own. It stops the Lockers and the sickness before it returns.
 func (p plan) try(w *world.World, sick sickness) cost {
-	r := &trial{plan: p, site: newSite(w, independent, 3)}
+	r := &trial{plan: p, site: newSite(w, fakesite.Independent, 3)}
 	holder, waiter := r.locker(p.holder), r.locker(p.waiter)
 	leader, service := r.locker(p.holder), r.locker(p.waiter)
 	hold := sync.OnceValue(func() *redlock.Lock { return r.hold(holder()) })
@@ -105,7 +106,7 @@ func (p plan) try(w *world.World, sick sickness) cost {
 	var course sync.WaitGroup
 	defer course.Wait()
 	defer cancel()
-	course.Go(func() { sick.run(ctx, r.site.primaries()[p.node]) })
+	course.Go(func() { sick.run(ctx, r.site, r.site.Primaries()[p.node]) })
 	time.Sleep(10 * time.Millisecond)
 
 	lead()
@@ -151,7 +152,7 @@ func (r *trial) locker(p past) func() *tracedLocker {
 		if r.fenced {
 			opts = append(opts, redlock.WithFencing())
 		}
-		opened, closeLocker := setUp{kind: independent, byURL: r.byURL}.open(r.site, opts...)
+		opened, closeLocker := setUp{kind: fakesite.Independent, byURL: r.byURL}.open(r.site, opts...)
 		l.Locker = opened
 		r.closers = append(r.closers, closeLocker)
 		return l

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/fakesite"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -20,7 +21,7 @@ const (
 
 // tryAsNewJob takes a free key and releases it, like a process that runs a short job.
 func tryAsNewJob(t *testing.T, s *site) error {
-	l, closeAll := setUp{kind: sentinelSet, byURL: true}.open(s)
+	l, closeAll := setUp{kind: fakesite.SentinelSet, byURL: true}.open(s)
 	defer closeAll()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second) // so that it waits for no pause
 	defer cancel()
@@ -31,9 +32,13 @@ func tryAsNewJob(t *testing.T, s *site) error {
 	return k.Release(t.Context())
 }
 
-func (s *site) resetSentinels() { s.locked(func() { s.failedAt = time.Now() }) }
+func (s *site) resetSentinels() {
+	for _, v := range s.Sentinels {
+		v.Reset(0)
+	}
+}
 
-func stampsOn(v *server) (keys []string) {
+func stampsOn(v *fakesite.Server) (keys []string) {
 	for _, key := range v.Server().Keys() {
 		if strings.HasPrefix(key, "redlock-greeting-failover-") {
 			keys = append(keys, key)
@@ -43,34 +48,36 @@ func stampsOn(v *server) (keys []string) {
 }
 
 // afterAStampedFailover runs test once the pause of a failover is over, in which a job was refused.
-func afterAStampedFailover(t *testing.T, test func(t *testing.T, s *site, primary *server)) {
+func afterAStampedFailover(t *testing.T, test func(t *testing.T, s *site, primary *fakesite.Server)) {
 	world.Run(t, 0, func(t *testing.T, w *world.World) {
-		s := newSite(w, sentinelSet, 1)
-		s.promote(s.shards[0], false)
+		s := newSite(w, fakesite.SentinelSet, 1)
+		s.promote(s.Shards[0], false)
 		require.ErrorIs(t, tryAsNewJob(t, s), redlock.ErrNoQuorum)
 		time.Sleep(stampedPause)
 		require.NoError(t, tryAsNewJob(t, s))
-		test(t, s, s.shards[0].primary)
+		test(t, s, s.Shards[0].Primary)
 	})
 }
 
 // failOverAndBack is what the Sentinels tell if they have left the primary and returned to it, and it has noticed nothing.
 func (s *site) failOverAndBack() {
-	s.locked(func() {
-		s.epoch, s.failedAt = s.epoch+2, time.Now()
-		s.shards[0].primary.promotions++
+	s.Locked(func() {
+		s.Epoch += 2
+		s.Shards[0].Primary.Promotions++
 	})
+	s.Tell(s.Sentinels...)
 }
 
 func TestAnOldStampEndsNoPauseIfOneOfItsNumbersRecurs(t *testing.T) {
-	for name, forget := range map[string]func(s *site, primary *server){
-		"the Sentinels lost their files": func(s *site, _ *server) { s.epoch -= 2 },
-		"CONFIG RESETSTAT":               func(_ *site, primary *server) { primary.promotions-- },
+	for name, forget := range map[string]func(s *site, primary *fakesite.Server){
+		"the Sentinels lost their files": func(s *site, _ *fakesite.Server) { s.Epoch -= 2 },
+		"CONFIG RESETSTAT":               func(_ *site, primary *fakesite.Server) { primary.Promotions-- },
 	} {
 		t.Run(name, func(t *testing.T) {
-			afterAStampedFailover(t, func(t *testing.T, s *site, primary *server) {
+			afterAStampedFailover(t, func(t *testing.T, s *site, primary *fakesite.Server) {
 				s.failOverAndBack()
-				s.locked(func() { forget(s, primary) })
+				s.Locked(func() { forget(s, primary) })
+				s.Tell(s.Sentinels...)
 				require.ErrorIs(t, tryAsNewJob(t, s), redlock.ErrNoQuorum)
 			})
 		})
@@ -78,7 +85,7 @@ func TestAnOldStampEndsNoPauseIfOneOfItsNumbersRecurs(t *testing.T) {
 }
 
 func TestAResetOfTheSentinelsBringsNoPauseBack(t *testing.T) {
-	afterAStampedFailover(t, func(t *testing.T, s *site, primary *server) {
+	afterAStampedFailover(t, func(t *testing.T, s *site, primary *fakesite.Server) {
 		for range 3 {
 			s.resetSentinels()
 			require.NoError(t, tryAsNewJob(t, s))
@@ -88,7 +95,7 @@ func TestAResetOfTheSentinelsBringsNoPauseBack(t *testing.T) {
 }
 
 func TestAFailoverBackToAServerThatWasNeverDemotedKeepsItsPause(t *testing.T) {
-	afterAStampedFailover(t, func(t *testing.T, s *site, _ *server) {
+	afterAStampedFailover(t, func(t *testing.T, s *site, _ *fakesite.Server) {
 		s.failOverAndBack()
 		for range stampedTTL / (10 * time.Second) {
 			require.ErrorIs(t, tryAsNewJob(t, s), redlock.ErrNoQuorum)
@@ -103,7 +110,7 @@ func TestAFailoverBackToAServerThatWasNeverDemotedKeepsItsPause(t *testing.T) {
 func TestAStampWhoseTTLWasChangedEndsNoPause(t *testing.T) {
 	for name, ttl := range map[string]time.Duration{"capped": 24 * time.Hour, "removed": 0, "raised": 20 * 365 * 24 * time.Hour} {
 		t.Run(name, func(t *testing.T) {
-			afterAStampedFailover(t, func(t *testing.T, s *site, primary *server) {
+			afterAStampedFailover(t, func(t *testing.T, s *site, primary *fakesite.Server) {
 				s.failOverAndBack() // so that the server's record is old
 				require.ErrorIs(t, tryAsNewJob(t, s), redlock.ErrNoQuorum)
 				require.Len(t, stampsOn(primary), 2)
@@ -122,11 +129,11 @@ func TestAStampWhoseTTLWasChangedEndsNoPause(t *testing.T) {
 
 func TestAStampDatesNoFailoverBeforeTheServersRecord(t *testing.T) {
 	world.Run(t, 0, func(t *testing.T, w *world.World) {
-		s := newSite(w, sentinelSet, 1)
+		s := newSite(w, fakesite.SentinelSet, 1)
 		time.Sleep(2 * stampedPause)
-		s.promote(s.shards[0], false)
+		s.promote(s.Shards[0], false)
 		require.ErrorIs(t, tryAsNewJob(t, s), redlock.ErrNoQuorum)
-		primary := s.shards[0].primary
+		primary := s.Shards[0].Primary
 		key := stampsOn(primary)[0]
 		primary.Server().SetTTL(key, primary.Server().TTL(key)-stampedPause)
 		require.ErrorIs(t, tryAsNewJob(t, s), redlock.ErrNoQuorum)
@@ -134,9 +141,9 @@ func TestAStampDatesNoFailoverBeforeTheServersRecord(t *testing.T) {
 }
 
 func TestAStampInTheFormatOfTheManualIsRead(t *testing.T) {
-	afterAStampedFailover(t, func(t *testing.T, s *site, primary *server) {
+	afterAStampedFailover(t, func(t *testing.T, s *site, primary *fakesite.Server) {
 		s.failOverAndBack()
-		key := fmt.Sprintf("redlock-greeting-failover-%.8s-3-1", primary.history)
+		key := fmt.Sprintf("redlock-greeting-failover-%.8s-3-2", primary.History)
 		require.NoError(t, primary.Server().Set(key, ""))
 		primary.Server().SetTTL(key, 3650*24*time.Hour)
 		time.Sleep(stampedPause)
@@ -147,24 +154,24 @@ func TestAStampInTheFormatOfTheManualIsRead(t *testing.T) {
 
 func TestNoStampIsStoredWithoutAFailoverOrByACallThatIsGranted(t *testing.T) {
 	world.Run(t, 0, func(t *testing.T, w *world.World) {
-		s := newSite(w, sentinelSet, 1)
-		sh := s.shards[0]
-		sh.primary.Stop()
-		sh.primary.start(false)
+		s := newSite(w, fakesite.SentinelSet, 1)
+		sh := s.Shards[0]
+		sh.Primary.Crash()
+		sh.Primary.Boot(false)
 		require.ErrorIs(t, tryAsNewJob(t, s), redlock.ErrNoQuorum)
-		require.Empty(t, stampsOn(sh.primary))
+		require.Empty(t, stampsOn(sh.Primary))
 
 		s.promote(sh, false)
 		time.Sleep(stampedPause)
 		require.NoError(t, tryAsNewJob(t, s))
-		require.Empty(t, stampsOn(sh.primary))
+		require.Empty(t, stampsOn(sh.Primary))
 	})
 }
 
 func TestADistantJobReadsTheStampInTime(t *testing.T) {
-	afterAStampedFailover(t, func(t *testing.T, s *site, primary *server) {
+	afterAStampedFailover(t, func(t *testing.T, s *site, primary *fakesite.Server) {
 		s.resetSentinels()
-		l, _ := setUp{kind: sentinelSet, byURL: true}.open(s)
+		l, _ := setUp{kind: fakesite.SentinelSet, byURL: true}.open(s)
 		time.Sleep(time.Second)
 		primary.Delay(world.DefaultNodeTimeout * 2 / 3)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)

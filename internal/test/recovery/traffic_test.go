@@ -8,6 +8,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/test/fakesite"
 )
 
 const ttl = 20 * time.Second
@@ -74,7 +75,7 @@ func (t *traffic) visit(r int) {
 
 // lockBriefly goes through all ranges and all kinds of lock as i grows.
 func (t *traffic) lockBriefly(i int, name string) {
-	key, kind := keyIn(i%ranges, fmt.Sprint(name, "-", i)), kindOfLock(i)
+	key, kind := fakesite.KeyIn(i%fakesite.Ranges, fmt.Sprint(name, "-", i)), kindOfLock(i)
 	if k, err := t.locker.TryAcquire(t.ctx, key, ttl, kind...); err == nil {
 		_ = k.Release(t.ctx)
 	}
@@ -82,7 +83,7 @@ func (t *traffic) lockBriefly(i int, name string) {
 
 // hold keeps a lock until it is lost.
 func (t *traffic) hold(i int) {
-	k, err := t.locker.TryAcquire(t.ctx, keyIn((i*5+6)%ranges, "held"), ttl, redlock.AutoRenew())
+	k, err := t.locker.TryAcquire(t.ctx, fakesite.KeyIn((i*5+6)%fakesite.Ranges, "held"), ttl, redlock.AutoRenew())
 	if err != nil {
 		return
 	}
@@ -96,7 +97,7 @@ func (t *traffic) hold(i int) {
 // wait waits for the key of another process to expire.
 func (t *traffic) wait(i int) {
 	const held = time.Second
-	key := keyIn(i*5%ranges, fmt.Sprint("awaited-", i))
+	key := fakesite.KeyIn(i*5%fakesite.Ranges, fmt.Sprint("awaited-", i))
 	t.site.occupy(key, held)
 	if k, err := t.locker.Acquire(t.ctx, key, ttl, redlock.Wait(5*held)); err == nil {
 		_ = k.Release(t.ctx)
