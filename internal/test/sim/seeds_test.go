@@ -2,8 +2,10 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"testing"
 	"testing/synctest"
@@ -13,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/redlock-go/redlock/internal/test/long"
+	"github.com/redlock-go/redlock/internal/test/sim/topology"
 )
 
 // What the tests take from the environment. internal/test/doc.go describes it.
@@ -60,13 +63,16 @@ func runShare(t *testing.T, j job, settings Settings) {
 	if _, err := fmt.Sscanf(*shareFlag, "%d/%d", &share, &of); err != nil {
 		t.Fatal(err)
 	}
-	s := &seeds{job: j, settings: settings, begin: time.Now()}
+	s := &seeds{job: j, settings: settings, begin: time.Now(), counts: make(map[string]int)}
 	for seed := j.from + share; seed < j.from+j.seeds && !t.Failed(); seed += of {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { s.run(t, seed) })
 	}
 	took := time.Since(s.begin)
 	fmt.Printf("process %d of %d: %d seeds, %d with readers, %.0f a second; %d grants and %d carried calls in %v of virtual time\n",
 		share+1, of, s.ran, s.shared, float64(s.ran)/took.Seconds(), s.grants, s.carried, s.lasted.Round(time.Second))
+	for _, what := range slices.Sorted(maps.Keys(s.counts)) {
+		fmt.Printf("%7d %s\n", s.counts[what], what)
+	}
 }
 
 // seeds are the runs of one process.
@@ -79,6 +85,7 @@ type seeds struct {
 	grants   int
 	carried  uint64
 	lasted   time.Duration
+	counts   map[string]int // of the events and exceptions in package topology
 }
 
 func (s *seeds) run(t *testing.T, seed int) {
@@ -93,7 +100,13 @@ func (s *seeds) run(t *testing.T, seed int) {
 		panic(fmt.Sprintf("seed %d stands still\n%s", seed, replay(seed)))
 	})
 	defer stuck.Stop()
-	synctest.Test(t, func(t *testing.T) { s.judge(t, seed, Run(uint64(seed), s.settings)) })
+	synctest.Test(t, func(t *testing.T) {
+		if kind, ok := topology.SetUps[s.part]; ok {
+			s.judge(t, seed, s.runTopology(t, seed, kind))
+		} else {
+			s.judge(t, seed, Run(uint64(seed), s.settings))
+		}
+	})
 }
 
 func (s *seeds) judge(t *testing.T, seed int, r *Result) {
