@@ -183,7 +183,7 @@ func (l *Locker) hooksOf(n *nodeset.Node) (h nodeset.Hooks) {
 		}
 	}
 	h.MayEvict = func() { l.warnOfEviction(n.Name) }
-	h.Emptied = func() { l.leases.Look(n) }
+	h.Emptied = func() { l.leases.OnFlush(n) }
 	h.Down = func() { l.lines.WakeAll(n.Index) }
 	h.Changed = func(err error, down time.Duration) {
 		switch {

@@ -99,7 +99,7 @@ func (l *Lease) accept(x *operation, until clock.Instant) (err error) {
 	l.stage = held
 	l.startTimer(now)
 	if x.hasMissedNotice() { // to confirm once more could go on for ever, if a distant node keeps flushing
-		l.table.spawn(func() { l.table.lookAgain(l.table.look([]*Lease{l})) })
+		l.table.spawn(func() { l.table.recheckTokens(l.table.checkTokens([]*Lease{l})) })
 	}
 	if len(l.places) > 0 {
 		l.table.cfg.Lines.Hold(l.places, l.Token(), l.Permit())

@@ -37,7 +37,6 @@
 //	backlog       the leases that still have to be restored on one node
 //	lost time     how much sooner a key expires than our clock predicts, as after a pause of this machine
 //	verify        to ask the nodes how long they keep a token, and shorten the validity to match; doubtClock verifies all leases
-//	look          to ask the nodes after a flush whether they still have a token
 //
 // A lease is dropped if it was lost or its takeover has failed, so that its keys are left to expire. It is kept if its release has
 // left a hold, freed if the nodes must delete its token, and detached if its keys stay for another process to resume.

@@ -12,30 +12,30 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// After a node has told of a flush, each held lease looks for its token, and ends if a quorum lacks it. A look stores nothing. To
+// After a node has told of a flush, each held lease checks its token, and ends if a quorum lacks it. A check stores nothing. To
 // heal a minority at once could hide a rival that has come and gone, and would undo a flush of one node after another.
 
 const (
-	sampleSize     = 64
-	lookSize       = 1024 // leases whose questions are sent together
-	firstLookPause = 10 * time.Millisecond
-	lastLookPause  = 500 * time.Millisecond
+	sampleSize      = 64
+	checkSize       = 1024 // leases whose questions are sent together
+	firstCheckPause = 10 * time.Millisecond
+	lastCheckPause  = 500 * time.Millisecond
 )
 
-// flushes is what a Table has heard from one node. One look serves all notices that came before it began.
+// flushes is what a Table has heard from one node. One check serves all notices that came before it began.
 type flushes struct {
-	unserved atomic.Pointer[clock.Instant] // the first notice since the latest look began, or nil
-	looking  chan struct{}                 // is a lock with room for one
+	unserved atomic.Pointer[clock.Instant] // the first notice since the latest check began, or nil
+	checking chan struct{}                 // is a lock with room for one
 }
 
-// unsettled is the leases whose look has lacked answers. One goroutine repeats it for all of them.
+// unsettled is the leases whose check has lacked answers. One goroutine repeats it for all of them.
 type unsettled struct {
 	mu         sync.Mutex
 	leases     map[*Lease]bool
 	isRepeated bool
 }
 
-// add reports whether the caller must repeat the look, because no goroutine is doing that.
+// add reports whether the caller must repeat the check, because no goroutine is doing that.
 func (u *unsettled) add(leases []*Lease) (mustRepeat bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -56,37 +56,37 @@ func (u *unsettled) take() []*Lease {
 	return leases
 }
 
-// Look makes the leases look for their tokens, because n may have been flushed. It works in the background.
-func (t *Table) Look(n *nodeset.Node) {
+// OnFlush makes the leases check their tokens, because n may have been flushed. It works in the background.
+func (t *Table) OnFlush(n *nodeset.Node) {
 	t.notices.Add(1)
 	f := &t.flushes[n.Index]
 	if !f.unserved.CompareAndSwap(nil, new(t.nodes.Now())) {
 		return
 	}
 	t.spawn(func() {
-		f.looking <- struct{}{}
+		f.checking <- struct{}{}
 		var doubtful []*Lease
 		if notice := f.unserved.Swap(nil); !t.isSpared(n, *notice) {
-			doubtful = t.look(t.All())
+			doubtful = t.checkTokens(t.All())
 		}
-		<-f.looking
-		t.lookAgain(doubtful)
+		<-f.checking
+		t.recheckTokens(doubtful)
 	})
 }
 
-// lookAgain looks for these leases until each is settled or has ended, or leaves them to the goroutine that is doing so. It begins
+// recheckTokens checks these leases until each is settled or has ended, or leaves them to the goroutine that is doing so. It begins
 // quickly, because a slow flush leaves its node down for a moment. It never gives up, because a flush may come early in a long
 // outage, and the key is free when that ends.
-func (t *Table) lookAgain(doubtful []*Lease) {
+func (t *Table) recheckTokens(doubtful []*Lease) {
 	if mustRepeat := t.unsettled.add(doubtful); !mustRepeat {
 		return
 	}
-	for pause := firstLookPause; t.sleep(pause); pause = min(2*pause, lastLookPause) {
+	for pause := firstCheckPause; t.sleep(pause); pause = min(2*pause, lastCheckPause) {
 		leases := t.unsettled.take()
 		if len(leases) == 0 {
 			return
 		}
-		t.unsettled.add(t.look(leases))
+		t.unsettled.add(t.checkTokens(leases))
 	}
 }
 
@@ -126,9 +126,9 @@ func (t *Table) sample() (sample []*Lease) {
 	return sample
 }
 
-// look ends the leases whose token a quorum lacks. It returns those about which too few nodes have answered.
-func (t *Table) look(leases []*Lease) (doubtful []*Lease) {
-	for chunk := range slices.Chunk(leases, lookSize) {
+// checkTokens ends the leases whose token a quorum lacks. It returns those about which too few nodes have answered.
+func (t *Table) checkTokens(leases []*Lease) (doubtful []*Lease) {
+	for chunk := range slices.Chunk(leases, checkSize) {
 		chunk = slices.DeleteFunc(chunk, func(l *Lease) bool { return l.Err() != nil })
 		open, settled, runs := len(chunk), make([]bool, len(chunk)), make([]askedRuns, len(chunk))
 		for i, l := range chunk {
@@ -150,9 +150,9 @@ func (t *Table) look(leases []*Lease) (doubtful []*Lease) {
 	return doubtful
 }
 
-// inspect asks all nodes for the first key of each lease, and calls heed after each answer with all readings of that key.
-func (t *Table) inspect(leases []*Lease, heed func(i int, readings []wire.Reading) (enough bool)) {
-	t.nodes.InspectEach(len(leases), func(i int) (key, token string) { return leases[i].storedKey(0), leases[i].Token() }, heed)
+// inspect asks all nodes for the first key of each lease, and calls onReply after each answer with all readings of that key.
+func (t *Table) inspect(leases []*Lease, onReply func(i int, readings []wire.Reading) (enough bool)) {
+	t.nodes.InspectEach(len(leases), func(i int) (key, token string) { return leases[i].storedKey(0), leases[i].Token() }, onReply)
 }
 
 // endIfGone ends the lease if a quorum lacks its token. It returns false if that depends on a node that has not answered, or
@@ -184,6 +184,6 @@ func (l *Lease) isMissingIn(r wire.Reading) bool {
 	return r.Err == nil && r.Token != l.Token()
 }
 
-// hasMissedNotice reports whether a node may have been flushed since the round began. If the lease was not in the table yet, no look
+// hasMissedNotice reports whether a node may have been flushed since the round began. If the lease was not in the table yet, no check
 // has covered it.
 func (x *operation) hasMissedNotice() bool { return x.notices != x.lease.table.notices.Load() }

@@ -103,7 +103,7 @@ func NewTable(nodes *nodeset.Set, cfg Config) *Table {
 	}
 	t.unsettled.leases = make(map[*Lease]bool)
 	for i := range t.flushes {
-		t.flushes[i].looking = make(chan struct{}, 1)
+		t.flushes[i].checking = make(chan struct{}, 1)
 	}
 	return t
 }

@@ -21,10 +21,10 @@ type Router interface {
 	Dials()              // the member has begun to dial, so its server may be in trouble
 
 	// Greeted gets who the server is, after all answers of the former connection and before any of the new one.
-	Greeted(id wire.Identity, asked clock.Instant)
+	Greeted(id wire.Identity, sentAt clock.Instant)
 
 	// Probe returns the commands that ask the server who it is, and the function for their replies.
-	Probe(depth Depth) (commands [][]any, heed func(replies []wire.Value, asked clock.Instant))
+	Probe(depth Depth) (commands [][]any, onReply func(replies []wire.Value, sentAt clock.Instant))
 
 	// Admits reports whether the server may get calls. If not, they stay in the queue until [Node.Wake] or [Node.Evict].
 	Admits() bool
@@ -101,10 +101,10 @@ func (c *conn) probeMember(calls []*Call, now pulse.Moment) {
 	case c.untilRole(now) <= 0:
 		depth, c.askedRole = WithMemory, now.Clock
 	}
-	commands, heed := c.node.Router.Probe(depth)
+	commands, onReply := c.node.Router.Probe(depth)
 	collect := gather(len(commands), func(replies []wire.Value, err error) {
 		if err == nil {
-			heed(replies, now.Clock)
+			onReply(replies, now.Clock)
 			c.probeWrites()
 		}
 		c.endInfo(now.Clock)
@@ -129,11 +129,11 @@ func gather(n int, done func(replies []wire.Value, err error)) func(i int) func(
 }
 
 // AskAll sends commands in one batch, ahead of all queued calls and with their keys as they are. The server need not be admitted.
-// heed is called once, perhaps before AskAll returns, with the replies and when the commands were sent, or with an error.
-func (n *Node) AskAll(commands [][]any, heed func(replies []wire.Value, sent clock.Instant, err error)) {
+// onReply is called once, perhaps before AskAll returns, with the replies and when the commands were sent, or with an error.
+func (n *Node) AskAll(commands [][]any, onReply func(replies []wire.Value, sent clock.Instant, err error)) {
 	now := n.Clock()
 	sent := now
-	collect := gather(len(commands), func(replies []wire.Value, err error) { heed(replies, sent, err) })
+	collect := gather(len(commands), func(replies []wire.Value, err error) { onReply(replies, sent, err) })
 	calls := make([]*Call, len(commands))
 	for i, args := range commands {
 		q := newQuestion(args, collect(i))
@@ -148,7 +148,7 @@ func (n *Node) AskAll(commands [][]any, heed func(replies []wire.Value, sent clo
 	}
 	n.mu.Unlock()
 	if err != nil {
-		heed(nil, now, err)
+		onReply(nil, now, err)
 	}
 	n.rouse()
 }

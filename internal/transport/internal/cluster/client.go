@@ -128,7 +128,7 @@ func (c *Cluster) listSlots(limit time.Duration) ([]redis.ClusterSlot, error) {
 		slots []redis.ClusterSlot
 		err   error
 	}
-	ctx, cancel := context.WithCancel(c.life)
+	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
 	client, results := c.Client, make(chan result, 1)
 	go func() { // as in warmUp

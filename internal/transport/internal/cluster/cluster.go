@@ -64,11 +64,11 @@ type Cluster struct {
 
 	limbo *node.Node // never runs, and keeps the debts that cannot be routed yet
 
-	life   context.Context // ends at Stop
-	stop   context.CancelFunc
-	group  sync.WaitGroup // the goroutines that end with life
-	wake   chan struct{}  // 1 place
-	exited chan struct{}
+	ctx     context.Context // ends at Stop
+	stop    context.CancelFunc
+	group   sync.WaitGroup // the goroutines that end with ctx
+	wakeups chan struct{}  // 1 place
+	exited  chan struct{}
 
 	mu       sync.Mutex
 	members  map[string]*member // by address; only Run changes it, so Run reads it without mu
@@ -94,11 +94,11 @@ func New(cfg Config) *Cluster {
 	cfg.Names = cmp.Or(cfg.Names, new(pipeline.Names))
 	c := &Cluster{
 		Config: cfg, members: make(map[string]*member), limbo: node.Open(cfg.Options, nil),
-		wake: make(chan struct{}, 1), exited: make(chan struct{}),
+		wakeups: make(chan struct{}, 1), exited: make(chan struct{}),
 	}
 	c.names.firstLane = newLane()
 	c.watchTimer = time.AfterFunc(never, c.watchOwners)
-	c.life, c.stop = context.WithCancel(context.Background())
+	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.promotions.dates, c.promotions.dating = make(map[string]handshake.Promotion), make(map[string]chan struct{})
 	if cfg.Client == nil {
 		c.names.affixes.Store(&affixes{isFixed: true})
@@ -110,7 +110,7 @@ func New(cfg Config) *Cluster {
 func (c *Cluster) Run() error {
 	defer close(c.exited)
 	defer c.end()
-	c.Client.warmUp(c.life)
+	c.Client.warmUp(c.ctx)
 	c.discover()
 	timer := time.NewTimer(never)
 	defer timer.Stop()
@@ -127,17 +127,17 @@ func (c *Cluster) Run() error {
 			timer.Reset(min(wait, untilDiscovery, untilGlance))
 			select {
 			case <-timer.C:
-			case <-c.wake:
+			case <-c.wakeups:
 			}
 		}
 	}
 	return nil
 }
 
-// rouse makes Run take another turn. It never blocks.
-func (c *Cluster) rouse() {
+// wake makes Run take another turn. It never blocks.
+func (c *Cluster) wake() {
 	select {
-	case c.wake <- struct{}{}:
+	case c.wakeups <- struct{}{}:
 	default:
 	}
 }
@@ -181,7 +181,7 @@ func (c *Cluster) untilGlance() time.Duration {
 func (c *Cluster) RefreshRole() {
 	c.promotions.isDue.Store(true)
 	c.wantsCode.Store(true)
-	c.rouse()
+	c.wake()
 }
 
 // Watch says whether a restart of any primary must be noticed at once. All are watched, because a held key may have moved. But
@@ -210,11 +210,11 @@ func (c *Cluster) watchOwners() {
 // Stop refuses new calls, and allows the members two node timeouts to finish queued calls and debts. It does not wait.
 func (c *Cluster) Stop() {
 	c.stop()
-	c.rouse()
+	c.wake()
 }
 
 // Stopping reports whether Stop has been called.
-func (c *Cluster) Stopping() bool { return c.life.Err() != nil }
+func (c *Cluster) Stopping() bool { return c.ctx.Err() != nil }
 
 // Exited returns a channel that is closed when Run ends.
 func (c *Cluster) Exited() <-chan struct{} { return c.exited }
@@ -223,7 +223,7 @@ func (c *Cluster) Exited() <-chan struct{} { return c.exited }
 func (c *Cluster) end() {
 	c.watchTimer.Stop()
 	c.sendAtStop()
-	c.evict()
+	c.rerouteCalls()
 	for _, m := range c.members {
 		m.releaseVotes(c.Clock(), c.Closed)
 		m.stop()
@@ -233,7 +233,7 @@ func (c *Cluster) end() {
 		select {
 		case <-c.nodes[exited].Exited():
 			exited++
-		case <-c.wake:
+		case <-c.wakeups:
 		}
 	}
 	c.group.Wait()

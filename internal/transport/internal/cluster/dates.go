@@ -39,7 +39,7 @@ func (c *Cluster) noteDates(t *topology) {
 	for i, p := range seen.Primaries {
 		run, at := c.Dates.Predecessor(p.Server)
 		for _, former := range c.members {
-			if told, _ := former.known(); run != "" && told.run == run && former.soughtAt != at {
+			if reported, _ := former.known(); run != "" && reported.run == run && former.soughtAt != at {
 				former.soughtAt = at
 				c.group.Go(func() { c.seekProof(former, up[i].member, at.Add(proofLimit)) })
 			}
@@ -50,7 +50,7 @@ func (c *Cluster) noteDates(t *topology) {
 // seekProof asks a former primary, and then its successor, whether their failover has lost keys. The replies also bound the
 // difference of the two clocks. A faster pair tightens that bound, so seekProof goes on after a proof.
 func (c *Cluster) seekProof(former, successor *member, by clock.Instant) {
-	ctx, cancel := context.WithTimeout(c.life, by.Left(c.Clock()))
+	ctx, cancel := context.WithTimeout(c.ctx, by.Left(c.Clock()))
 	defer cancel()
 	for pause := minProofPause; ; pause += pause / 2 {
 		if before, err := former.ask(ctx, wire.InfoPlain, infoCounts); err == nil {

@@ -105,7 +105,7 @@ func (m *member) Redirect(call *node.Call, cmd wire.Command, reply wire.Value) {
 		c.mu.Lock()
 		c.waiting = append(c.waiting, &d.Call)
 		c.mu.Unlock()
-		c.rouse()
+		c.wake()
 	}
 }
 
@@ -134,8 +134,8 @@ func (c *Cluster) follow(t *topology, d *detour, isCovered bool) (isDone bool) {
 	case d.leadsBack() && d.redirections == 1: // the discovery has made the member dial again
 		target = d.from
 	case target != nil && target != d.from && target.Admits(): // also after MOVED, if the client's own map of slots is out of date
-		told, _ := target.known()
-		c.Dates.Voted(d.to.Slot, told.run)
+		reported, _ := target.known()
+		c.Dates.Voted(d.to.Slot, reported.run)
 	case !isCovered && (target == nil || d.Class == node.Acquire):
 		return false
 	case !d.to.IsAsk:

@@ -20,32 +20,32 @@ func (c *Cluster) discover() {
 	began, former := c.Clock(), c.topology.Load()
 	c.wantsCode.Store(false)
 	for _, m := range c.members {
-		told, _ := m.known()
-		m.markJudged(told)
+		reported, _ := m.known()
+		m.markJudged(reported)
 	}
 	covered, hints := c.hints()
-	s := c.survey(former, hints)
-	t, err := s.topology()
+	q := c.queryTopology(former, hints)
+	t, err := q.topology()
 	if c.Stopping() {
 		return
 	}
 	if err == nil {
-		c.publish(t, former, s)
+		c.publish(t, former, q)
 		c.failure.Store(nil)
 		c.failures = 0
 	} else {
 		t = former
 		c.noteFailure(err)
-		c.revokeUnlisted(s.given)
+		c.revokeUnlisted(q.given)
 	}
-	s.leaveWrongServers(t)
+	q.leaveWrongServers(t)
 	for _, m := range c.members {
 		if m.isOwner.Load() {
-			m.refuse(s.whyRefused(m, t, err))
+			m.refuse(q.whyRefused(m, t, err))
 		}
 		m.isSuspect.Store(false)
 	}
-	c.evict() // before resume, because those calls are older
+	c.rerouteCalls() // before resume, because those calls are older
 	c.resume(t, covered, err)
 	for _, m := range c.members {
 		m.releaseVotes(began, err)
@@ -85,7 +85,7 @@ func (c *Cluster) noteFailure(err error) {
 
 // publish makes t the topology. Calls are held back until the guard knows of it, or a slot that has left a restarted primary could
 // be granted by its new owner.
-func (c *Cluster) publish(t, former *topology, s *survey) {
+func (c *Cluster) publish(t, former *topology, q *topologyQuery) {
 	isNewRun := former == nil || t.run != former.run
 	if !c.Trusted {
 		dating := c.datePromotions(t)
@@ -97,7 +97,7 @@ func (c *Cluster) publish(t, former *topology, s *survey) {
 		}
 	}
 	if former != nil && isNewRun {
-		t.change = t.changeSince(former, s.begin.Clock)
+		t.change = t.changeSince(former, q.begin.Clock)
 	}
 
 	c.routes.Store(nil)
@@ -107,17 +107,17 @@ func (c *Cluster) publish(t, former *topology, s *survey) {
 		c.Memory.Saw(c.Clock(), t.servers()...)
 		c.noteDates(t)
 	}
-	readings := c.meet(t, c.Clock())
+	readings := c.announceIdentity(t, c.Clock())
 	if isNewRun {
 		c.awaitAll(readings, c.patience())
 	}
 	for _, p := range t.up() {
 		p.member.admit(p.report)
 	}
-	t.vouch(s.begin.Clock)
+	t.vouch(q.begin.Clock)
 	c.watchOwners()
 	for _, m := range changed {
-		if m.node.Introduced() && !s.reports[m.addr].isOnSocket() { // its socket may lead to a server that is gone
+		if m.node.Introduced() && !q.reports[m.addr].isOnSocket() { // its socket may lead to a server that is gone
 			m.node.Redial()
 		}
 	}
@@ -162,20 +162,20 @@ func (c *Cluster) revokeUnlisted(given []redis.ClusterSlot) {
 func (c *Cluster) awaitAll(channels []chan struct{}, limit time.Duration) {
 	end := c.Pulse.Now() + limit
 	for _, done := range channels {
-		pulse.Receive(c.life, c.Pulse, end-c.Pulse.Now(), done)
+		pulse.Receive(c.ctx, c.Pulse, end-c.Pulse.Now(), done)
 	}
 }
 
-// meet tells Hooks.Met who the Cluster is, and that all its primaries were so at heard. It returns a channel for each call of
-// AskFirst that the hook has made.
-func (c *Cluster) meet(t *topology, heard clock.Instant) (readings []chan struct{}) {
+// announceIdentity tells Hooks.Met who the Cluster is, and that all its primaries were so at heard. It returns a channel for
+// each call of AskFirst that the hook has made.
+func (c *Cluster) announceIdentity(t *topology, heard clock.Instant) (readings []chan struct{}) {
 	c.hasNews.Store(false)
 	id := t.identity(c.Clock())
 	if !c.Trusted {
 		c.latestPromotion(t).AddTo(&id)
 	}
-	told, unfit := c.Hooks.Met(id, heard)
-	c.isKnown.Store(told || c.Trusted)
+	isKnown, unfit := c.Hooks.Met(id, heard)
+	c.isKnown.Store(isKnown || c.Trusted)
 	c.unfit.Store(&unfit)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -198,7 +198,7 @@ func (c *Cluster) tell() {
 			p.member.suspect()
 		}
 	}
-	c.meet(t, heard)
+	c.announceIdentity(t, heard)
 }
 
 // glance reads one map of slots while a primary is in trouble, and begins a discovery unless the map confirms the topology. That
@@ -236,7 +236,7 @@ func (c *Cluster) anyMap(t *topology) []redis.ClusterSlot {
 
 // askWithin is [member.ask] with a time limit, beyond the round trips.
 func (c *Cluster) askWithin(m *member, limit time.Duration, commands ...[]any) ([]wire.Value, error) {
-	ctx, cancel := context.WithTimeout(c.life, c.Pulse.Allow(limit+2*m.node.RoundTrip()))
+	ctx, cancel := context.WithTimeout(c.ctx, c.Pulse.Allow(limit+2*m.node.RoundTrip()))
 	defer cancel()
 	return m.ask(ctx, commands...)
 }

@@ -33,8 +33,8 @@
 //
 // # Reading order
 //
-// Follow a call through route.go, trust.go and detour.go. cluster.go has the goroutine of the discoveries, which ask in survey.go,
-// decide in slots.go and topology.go, and publish in discovery.go. member.go has the nodes' lives, redial.go follows an address
-// to another server, and health.go says if the nodes are up. dates.go, promotions.go and rejoin.go gather further facts for the
-// guard. The application's client is the subject of client.go, names.go and inquiry.go.
+// Follow a call through route.go, trust.go and detour.go. cluster.go has the goroutine of the discoveries, which ask in query.go,
+// decide in slots.go and topology.go, explain their failures in query_errors.go, and publish in discovery.go. member.go starts and
+// stops the nodes, redial.go follows an address to another server, and health.go says if the nodes are up. dates.go, promotions.go
+// and rejoin.go gather further facts for the guard. The application's client is the subject of client.go, names.go and inquiry.go.
 package cluster

@@ -32,12 +32,12 @@ func (c *Cluster) countReply(m *member, err error) {
 	switch {
 	case err == nil:
 		if r.count.Load() > 0 && r.count.Swap(0) >= maxRefusals {
-			c.rouse()
+			c.wake()
 		}
 	case m.node.HasRefused(): // or else the error was only about the key
 		r.latest.Store(&refusal{m, m.blame(wire.Explain(err))})
 		if r.count.Load() < maxRefusals && r.count.Add(1) >= maxRefusals {
-			c.rouse()
+			c.wake()
 		}
 	}
 }

@@ -76,11 +76,11 @@ func (c *Cluster) newMember(addr string) *member {
 	}
 	o := c.quietOptions()
 	o.Router, o.Hooks.Paid, o.Hooks.Sent = m, c.Hooks.Paid, c.Hooks.Sent
-	o.Hooks.Changed = func(error, time.Duration) { c.rouse() }
-	o.Hooks.Down = c.rouse
+	o.Hooks.Changed = func(error, time.Duration) { c.wake() }
+	o.Hooks.Down = c.wake
 	o.Hooks.Log = m.log
 	o.Hooks.Flushed = func(isCertain bool) {
-		if told, _ := m.known(); !told.isReplica {
+		if reported, _ := m.known(); !reported.isReplica {
 			c.Hooks.Flushed(isCertain)
 		}
 	}
@@ -146,7 +146,7 @@ func (m *member) stop() {
 
 // tidy passes on what waits for a server in vain, and stops the nodes that are no longer needed. It returns when to call it again.
 func (c *Cluster) tidy() (wait time.Duration) {
-	c.evict()
+	c.rerouteCalls()
 	now, wait := c.Clock(), never
 	for addr, m := range c.members {
 		if now.Since(m.spareUsedAt) >= keepTime {
@@ -225,7 +225,7 @@ func (m *member) Dials() {
 
 func (m *member) suspect() {
 	if !m.isSuspect.Swap(true) {
-		m.cluster.rouse()
+		m.cluster.wake()
 	}
 }
 

@@ -152,7 +152,7 @@ func (c *Cluster) askNames(ctx context.Context, d *detour) (run string, err erro
 		c.names.misnamed.Store(&err)
 	}
 	if isMisnamed || err == nil && c.names.misnamed.Swap(nil) != nil {
-		c.rouse()
+		c.wake()
 	}
 	return q.run, err
 }
@@ -203,7 +203,8 @@ func (c *Cluster) checkRun(run string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range c.members {
-		if told, _ := m.known(); told.run == run || told.isSet && told.run == "" { // a proxy may refuse INFO only outside scripts
+		reported, _ := m.known()
+		if reported.run == run || reported.isSet && reported.run == "" { // a proxy may refuse INFO only outside scripts
 			c.names.isAtHome.Store(true)
 			return nil
 		}

@@ -57,7 +57,7 @@ func (c *Cluster) promotionID(p *primary) string {
 
 func (c *Cluster) datePromotion(p *primary, id string) {
 	server := handshake.Promoted{Identity: p.report.id, Heard: p.report.heard, Key: keyIn(p.slots, c.Prefix+wire.FailoverKey), Pulse: c.Pulse}
-	date, err := server.Date(func(commands ...[]any) ([]wire.Value, error) { return p.member.ask(c.life, commands...) })
+	date, err := server.Date(func(commands ...[]any) ([]wire.Value, error) { return p.member.ask(c.ctx, commands...) })
 	all := &c.promotions
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -67,7 +67,7 @@ func (c *Cluster) datePromotion(p *primary, id string) {
 	close(all.dating[id])
 	delete(all.dating, id)
 	c.hasNews.Store(true)
-	c.rouse()
+	c.wake()
 }
 
 // latestPromotion has the latest date of any primary. That date is provisional while any of them is.
@@ -79,7 +79,8 @@ func (c *Cluster) latestPromotion(t *topology) (latest handshake.Promotion) {
 	return latest
 }
 
-// promotionOf returns the promotion of p, or zero if there was none that matters. One without a date is just over.
+// promotionOf returns when p was promoted, or zero if it never was or can hold none of our keys. Until the record on the server
+// has been read, it assumes that the promotion has just happened.
 func (c *Cluster) promotionOf(p *primary) handshake.Promotion {
 	id := c.promotionID(p)
 	if id == "" {

@@ -21,11 +21,11 @@ func (m *member) redial(n *node.Node) {
 }
 
 // leaveWrongServers redials after each report that has come from the wrong server. t is the present topology, and may be nil.
-func (s *survey) leaveWrongServers(t *topology) {
-	for _, r := range s.reports {
+func (q *topologyQuery) leaveWrongServers(t *topology) {
+	for _, r := range q.reports {
 		m := r.member
 		isWrongOwner := r.hasAnswered && m.isOwner.Load() && (r.id.Role == wire.Replica || t.has(func(p *primary) bool {
-			return p.member == m && (p.err == errTwin || m.isSuspect.Load() && s.isDeposed(p))
+			return p.member == m && (p.err == errTwin || m.isSuspect.Load() && q.isDeposed(p))
 		}))
 		if isWrongOwner || r.err == errStranger || r.err == errNoSlots {
 			m.redial(r.via)
@@ -35,9 +35,9 @@ func (s *survey) leaveWrongServers(t *topology) {
 
 // isDeposed reports whether most other servers give p's address to another primary. If p is parted from them, it goes on claiming
 // its slots.
-func (s *survey) isDeposed(p *primary) bool {
+func (q *topologyQuery) isDeposed(p *primary) bool {
 	var others, against int
-	for addr, r := range s.reports {
+	for addr, r := range q.reports {
 		if r.err == nil && addr != p.addr {
 			others++
 			if slices.ContainsFunc(r.slots, p.isReplacedIn) {

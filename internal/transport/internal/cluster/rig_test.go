@@ -43,13 +43,13 @@ type rig struct {
 	looks atomic.Int32 // calls of Hooks.Flushed
 
 	// The site's lock guards these.
-	meetings []meeting
-	onMet    func(id wire.Identity) (told bool, unfit error) // may be nil
-	calls    []*call
+	announcements []announcement
+	onMet         func(id wire.Identity) (told bool, unfit error) // may be nil
+	calls         []*call
 }
 
-// meeting is a call of Hooks.Met.
-type meeting struct {
+// announcement is a call of Hooks.Met.
+type announcement struct {
 	wire.Identity
 	heard clock.Instant
 }
@@ -108,7 +108,7 @@ func (r *rig) met(id wire.Identity, heard clock.Instant) (told bool, unfit error
 		told, unfit = onMet(id)
 	}
 	if told {
-		r.with(func() { r.meetings = append(r.meetings, meeting{id, heard}) })
+		r.with(func() { r.announcements = append(r.announcements, announcement{id, heard}) })
 	}
 	return told, unfit
 }
@@ -116,8 +116,8 @@ func (r *rig) met(id wire.Identity, heard clock.Instant) (told bool, unfit error
 func (r *rig) flushed(bool) { r.looks.Add(1) }
 
 // told returns what the guard has heard last.
-func (r *rig) told() (m meeting) {
-	r.with(func() { m = r.meetings[len(r.meetings)-1] })
+func (r *rig) told() (m announcement) {
+	r.with(func() { m = r.announcements[len(r.announcements)-1] })
 	return m
 }
 
@@ -233,15 +233,15 @@ func (c *call) Answer(_ *node.Call, a node.Answer) {
 	assert.Empty(r.t, c.answers, "%s was answered again", c.token)
 	a.Reply = a.Reply.Clone()
 	c.answers, c.answered = append(c.answers, a), time.Now()
-	if len(r.meetings) > 0 {
-		c.knownRun = r.meetings[len(r.meetings)-1].RunID
+	if len(r.announcements) > 0 {
+		c.knownRun = r.announcements[len(r.announcements)-1].RunID
 	}
 	if c.Class != node.Acquire || !a.Known || errorOf(a) != nil {
 		return
 	}
 	for _, cmd := range slices.Backward(r.commands) {
 		if cmd.run != "" && slices.Contains(cmd.args, c.token) {
-			wasTold := slices.ContainsFunc(r.meetings, func(m meeting) bool { return strings.Contains(m.RunID, cmd.run) })
+			wasTold := slices.ContainsFunc(r.announcements, func(m announcement) bool { return strings.Contains(m.RunID, cmd.run) })
 			assert.True(r.t, wasTold, "%s was granted by %s, which the guard does not know", c.token, cmd.run)
 			return
 		}

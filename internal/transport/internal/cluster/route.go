@@ -75,7 +75,7 @@ func (c *Cluster) await(call *node.Call, t *topology) (waits bool) {
 		return false
 	}
 	c.waiting = append(c.waiting, call)
-	c.rouse()
+	c.wake()
 	return true
 }
 
@@ -98,7 +98,7 @@ func (m *member) submit(call *node.Call, now clock.Instant) error {
 // checkAdmitted follows a call or a debt for m. If m has lost its slots meanwhile, Run must pass that on.
 func (m *member) checkAdmitted() {
 	if !m.Admits() {
-		m.cluster.rouse()
+		m.cluster.wake()
 	}
 }
 
@@ -152,8 +152,8 @@ func (c *Cluster) resumeCall(t *topology, call *node.Call, isCovered bool, failu
 	return true
 }
 
-// evict passes on the calls and debts of each member that is no primary, and rejects the calls for a primary that is unfit.
-func (c *Cluster) evict() {
+// rerouteCalls passes on the calls and debts of each member that is no primary, and rejects the calls for a primary that is unfit.
+func (c *Cluster) rerouteCalls() {
 	t := c.topology.Load()
 	if t == nil {
 		return
@@ -188,7 +188,7 @@ func (c *Cluster) owe(d node.Debt, enter func(*node.Node, node.Debt)) {
 	t := c.topology.Load()
 	if t == nil || c.names.affixes.Load() == nil {
 		enter(c.limbo, d)
-		c.rouse()
+		c.wake()
 		return
 	}
 	m := c.ownerOf(t, d.FirstKey())
@@ -197,14 +197,14 @@ func (c *Cluster) owe(d node.Debt, enter func(*node.Node, node.Debt)) {
 }
 
 // Ask queues a command outside any lock. One without a key goes to any primary that works.
-func (c *Cluster) Ask(args []any, now clock.Instant, heed func(reply wire.Value, err error)) error {
+func (c *Cluster) Ask(args []any, now clock.Instant, onReply func(reply wire.Value, err error)) error {
 	return c.Submit(node.NewQuestion(c.Release, args, func(reply wire.Value, err error) {
-		heed(reply, c.Blame(wire.FirstKey(args), err))
+		onReply(reply, c.Blame(wire.FirstKey(args), err))
 	}), now)
 }
 
 // AskFirst is Ask for Hooks.Met. If the run has changed, no other call goes on before the answer.
-func (c *Cluster) AskFirst(args []any, heed func(reply wire.Value)) error {
+func (c *Cluster) AskFirst(args []any, onReply func(reply wire.Value)) error {
 	answered := make(chan struct{})
 	c.mu.Lock()
 	c.readings = append(c.readings, answered)
@@ -214,16 +214,16 @@ func (c *Cluster) AskFirst(args []any, heed func(reply wire.Value)) error {
 		if err != nil {
 			replies = []wire.Value{{}}
 		}
-		heed(replies[0])
+		onReply(replies[0])
 		close(answered)
 	})
 	return nil
 }
 
-// Ping calls heed once, with nil if a primary has answered. Each try may ask another primary.
-func (c *Cluster) Ping(try int, heed func(err error)) {
+// Ping calls onReply once, with nil if a primary has answered. Each try may ask another primary.
+func (c *Cluster) Ping(try int, onReply func(err error)) {
 	args := node.KeyedPing(c.Prefix, try)
-	call := node.NewPing(args, func(_ wire.Value, err error) { heed(c.Blame(wire.FirstKey(args), err)) })
+	call := node.NewPing(args, func(_ wire.Value, err error) { onReply(c.Blame(wire.FirstKey(args), err)) })
 	if err := c.submit(call, c.Clock()); err != nil {
 		call.Reject(err)
 	}

@@ -73,46 +73,46 @@ type topology struct {
 	load          *slotdate.Load
 }
 
-// topology returns what the survey has found, or why no primary is up.
-func (s *survey) topology() (*topology, error) {
+// topology returns what the query has found, or why no primary is up.
+func (q *topologyQuery) topology() (*topology, error) {
 	var former []shard
-	if s.former != nil && !s.isFromSeeds && s.given == nil {
-		for _, p := range s.former.primaries {
+	if q.former != nil && !q.isFromSeeds && q.given == nil {
+		for _, p := range q.former.primaries {
 			former = append(former, p.shard)
 		}
 	}
-	views := s.views()
+	views := q.views()
 	if len(views) == 0 {
-		return nil, s.whyNoMap()
+		return nil, q.whyNoMap()
 	}
-	t := &topology{ids: s.ids}
+	t := &topology{ids: q.ids}
 	for i, sh := range assignSlots(views, former) {
-		t.primaries = append(t.primaries, s.primaryOf(sh))
+		t.primaries = append(t.primaries, q.primaryOf(sh))
 		for _, r := range sh.slots {
 			for slot := r.First; slot <= r.Last; slot++ {
 				t.owners[slot] = uint16(i)
 			}
 		}
 	}
-	t.refuseUnidentified(s.cluster.Trusted)
-	t.nameRuns(s.former)
+	t.refuseUnidentified(q.cluster.Trusted)
+	t.nameRuns(q.former)
 	up := t.up()
 	if len(up) == 0 {
-		return nil, s.whyNoPrimary(t)
+		return nil, q.whyNoPrimary(t)
 	}
-	t.isClusterMode = up[0].report.id.Mode == wire.ClusterMode || up[0].report.id.RunID == "" && s.former != nil && s.former.isClusterMode
+	t.isClusterMode = up[0].report.id.Mode == wire.ClusterMode || up[0].report.id.RunID == "" && q.former != nil && q.former.isClusterMode
 	return t, nil
 }
 
-func (s *survey) views() (views []view) {
+func (q *topologyQuery) views() (views []view) {
 	succeeded := map[string]bool{} // by master_replid
-	for _, r := range s.reports {
+	for _, r := range q.reports {
 		if r.isPrimary() {
 			succeeded[wire.InfoField(r.info, "master_replid2")] = true
 		}
 	}
-	for _, addr := range slices.Sorted(maps.Keys(s.reports)) {
-		if r := s.reports[addr]; r.err == nil {
+	for _, addr := range slices.Sorted(maps.Keys(q.reports)) {
+		if r := q.reports[addr]; r.err == nil {
 			hasSuccessor := r.id.History != "" && succeeded[r.id.History]
 			views = append(views, view{addr: addr, slots: r.slots, mayClaim: r.isPrimary() && !hasSuccessor})
 		}
@@ -120,11 +120,11 @@ func (s *survey) views() (views []view) {
 	return views
 }
 
-func (s *survey) primaryOf(sh shard) *primary {
-	c := s.cluster
+func (q *topologyQuery) primaryOf(sh shard) *primary {
+	c := q.cluster
 	p := &primary{shard: sh, member: c.memberAt(sh.addr), key: keyIn(sh.slots, c.Prefix+wire.GreetingKey)}
 	p.member.key.Store(&p.key)
-	switch r := s.reports[sh.addr]; {
+	switch r := q.reports[sh.addr]; {
 	case r.err != nil:
 		p.err = r.err
 	case r.id.Role == wire.Replica:

@@ -32,18 +32,21 @@ func termOf(id *wire.Identity) term {
 
 // trust is what is known of the server behind a member's socket.
 type trust struct {
-	isAdmitted atomic.Bool           // told equals admitted; it changes under mu
+	isAdmitted atomic.Bool           // reported equals accepted; it changes under mu
 	isDoubted  atomic.Bool           // votes wait for a discovery; it changes under mu
 	unfit      atomic.Pointer[error] // why the latest discovery has not admitted the term that the server has told, or nil
 
 	// answering is held while a reply is delivered. So once a term has been revoked, none of its replies is still on its way.
 	answering sync.Mutex
 
-	mu        sync.Mutex
-	told      term          // by the server on the member's socket, most recently
-	judged    term          // the latest one that has led to a discovery
-	admitted  term          // the one that the guard knows
-	confirmed clock.Instant // the admitted term has answered a question that was sent then
+	mu sync.Mutex
+
+	// reported is the run ID and role that the server last sent on the member's socket. accepted is the state that the restart
+	// guard knows. Calls are sent only while reported == accepted.
+	reported, accepted term
+
+	judged    term          // the latest term that has led to a discovery
+	confirmed clock.Instant // the accepted term has answered a question that was sent then
 	greeting  wire.Identity
 	counts    slotdate.Server // from the latest discovery
 	doubtedAt clock.Instant
@@ -60,28 +63,28 @@ type heldVote struct {
 func (m *member) Admits() bool { return m.trust.isAdmitted.Load() }
 
 // Greeted takes who the server behind a new socket is.
-func (m *member) Greeted(id wire.Identity, asked clock.Instant) {
+func (m *member) Greeted(id wire.Identity, sentAt clock.Instant) {
 	m.trust.mu.Lock()
 	m.trust.greeting = id
 	m.trust.mu.Unlock()
-	m.meet(&id, asked)
+	m.recordIdentity(&id, sentAt)
 }
 
-// meet takes who the server behind the socket is, in the order of the socket's replies.
-func (m *member) meet(id *wire.Identity, asked clock.Instant) {
+// recordIdentity takes who the server behind the socket is, in the order of the socket's replies.
+func (m *member) recordIdentity(id *wire.Identity, sentAt clock.Instant) {
 	t := &m.trust
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if told := termOf(id); told != t.told {
-		t.told = told
+	if reported := termOf(id); reported != t.reported {
+		t.reported = reported
 		m.setUnfit(nil)
-		m.open(told == t.admitted)
+		m.open(reported == t.accepted)
 	}
-	if t.told == t.admitted {
-		t.confirmed = clock.Later(t.confirmed, asked)
+	if t.reported == t.accepted {
+		t.confirmed = clock.Later(t.confirmed, sentAt)
 	}
 	m.cluster.hasNews.Store(true)
-	m.cluster.rouse()
+	m.cluster.wake()
 }
 
 func (m *member) open(isAdmitted bool) {
@@ -108,14 +111,15 @@ func (m *member) needsDiscovery() bool {
 	t := &m.trust
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.told != t.judged && t.told != t.admitted || t.isDoubted.Load() && (len(t.votes) > 0 || m.cluster.failure.Load() == nil)
+	isNew := t.reported != t.judged && t.reported != t.accepted
+	return isNew || t.isDoubted.Load() && (len(t.votes) > 0 || m.cluster.failure.Load() == nil)
 }
 
 // markJudged notes that a discovery is looking at a term which the server has told.
-func (m *member) markJudged(told term) {
+func (m *member) markJudged(reported term) {
 	m.trust.mu.Lock()
 	defer m.trust.mu.Unlock()
-	m.trust.judged = told
+	m.trust.judged = reported
 }
 
 // refusalOfGreeting returns the server's error for INFO server, by which miniredis shows what it is.
@@ -125,12 +129,12 @@ func (m *member) refusalOfGreeting() error {
 	return m.trust.greeting.Err
 }
 
-// revokeUnless takes the vote from the admitted term, unless that is next. It reports whether the two differ.
+// revokeUnless takes the vote from the accepted term, unless that is next. It reports whether the two differ.
 func (m *member) revokeUnless(next term) (hasChanged bool) {
 	t := &m.trust
 	t.mu.Lock()
-	if hasChanged = t.admitted != next; hasChanged {
-		t.admitted = term{}
+	if hasChanged = t.accepted != next; hasChanged {
+		t.accepted = term{}
 		m.open(false)
 	}
 	t.mu.Unlock()
@@ -146,10 +150,10 @@ func (m *member) admit(r *report) {
 	t := &m.trust
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.admitted, t.counts, t.confirmed = termOf(&r.id), slotdate.ReadServer(r.info), clock.Later(t.confirmed, r.sent)
+	t.accepted, t.counts, t.confirmed = termOf(&r.id), slotdate.ReadServer(r.info), clock.Later(t.confirmed, r.sent)
 	m.setUnfit(nil)
 	m.node.OfferTracking(r.info)
-	m.open(t.told == t.admitted)
+	m.open(t.reported == t.accepted)
 }
 
 // refuse records why a discovery has not admitted the server. It does nothing if the server has told another term since.
@@ -157,16 +161,16 @@ func (m *member) refuse(why error) {
 	t := &m.trust
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.told == t.judged && t.told != t.admitted {
+	if t.reported == t.judged && t.reported != t.accepted {
 		m.setUnfit(why)
 	}
 }
 
-// known returns the term that the server has told last, and when the admitted term has last answered.
-func (m *member) known() (told term, confirmed clock.Instant) {
+// known returns the term that the server has told last, and when the accepted term has last answered.
+func (m *member) known() (reported term, confirmed clock.Instant) {
 	m.trust.mu.Lock()
 	defer m.trust.mu.Unlock()
-	return m.trust.told, m.trust.confirmed
+	return m.trust.reported, m.trust.confirmed
 }
 
 var (
@@ -175,30 +179,30 @@ var (
 )
 
 // Probe returns the commands that ask the server who it is, and the function for their replies.
-func (m *member) Probe(depth node.Depth) (commands [][]any, heed func([]wire.Value, clock.Instant)) {
+func (m *member) Probe(depth node.Depth) (commands [][]any, onReply func([]wire.Value, clock.Instant)) {
 	c, t := m.cluster, &m.trust
 	t.mu.Lock()
-	isMiniredis := t.greeting.IsMiniredis() && t.told.run == ""
+	isMiniredis := t.greeting.IsMiniredis() && t.reported.run == ""
 	t.mu.Unlock()
 	switch {
 	case isMiniredis: // see wire.InfoPlain
-		return [][]any{wire.InfoServer}, m.heedProbe
+		return [][]any{wire.InfoServer}, m.onProbeReply
 	case depth == node.RunAndRole && !c.takesOneSection.Load(): // one command, because some services bill by the request
-		return [][]any{infoRunAndRole}, func(replies []wire.Value, asked clock.Instant) {
+		return [][]any{infoRunAndRole}, func(replies []wire.Value, sentAt clock.Instant) {
 			if reply := replies[0]; !wire.IsPassing(reply.Err()) && wire.RoleOf(reply.Text) == wire.Untold {
 				c.takesOneSection.Store(true)
 				return
 			}
-			m.meet(new(identityIn(replies[0])), asked)
+			m.recordIdentity(new(identityIn(replies[0])), sentAt)
 		}
 	case depth == node.WithCounts && c.naming().IsColocated:
-		return [][]any{wire.InfoPlain, infoCounts}, m.heedProbe
+		return [][]any{wire.InfoPlain, infoCounts}, m.onProbeReply
 	}
-	return [][]any{wire.InfoPlain}, m.heedProbe
+	return [][]any{wire.InfoPlain}, m.onProbeReply
 }
 
-// heedProbe takes the reply to INFO, and perhaps that to infoCounts.
-func (m *member) heedProbe(replies []wire.Value, asked clock.Instant) {
+// onProbeReply takes the reply to INFO, and perhaps that to infoCounts.
+func (m *member) onProbeReply(replies []wire.Value, sentAt clock.Instant) {
 	c, t := m.cluster, &m.trust
 	id := identityIn(replies[0])
 	if id.RunID != "" {
@@ -213,7 +217,7 @@ func (m *member) heedProbe(replies []wire.Value, asked clock.Instant) {
 		}
 		t.mu.Unlock()
 	}
-	m.meet(&id, asked)
+	m.recordIdentity(&id, sentAt)
 }
 
 func identityIn(info wire.Value) wire.Identity { return wire.ReadIdentity(info, info, info) }
@@ -278,7 +282,7 @@ func (m *member) holdVote(call *node.Call, a *node.Answer) (isHeld bool) {
 	default:
 		a.Reply = a.Reply.Clone()
 		t.votes = append(t.votes, heldVote{call, *a, t.doubtedAt})
-		m.cluster.rouse()
+		m.cluster.wake()
 		return true
 	}
 	return false

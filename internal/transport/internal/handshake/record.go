@@ -109,7 +109,7 @@ func (s Promoted) dated(over int64, refusal error) Promotion {
 	if refusal != nil {
 		refusedRecords.Store(s.RunID+" "+s.History, over)
 	}
-	return Promotion{ID: s.History, Over: s.after(over), Unrecorded: refusal}
+	return Promotion{ID: s.History, Over: s.endOfUptimeSecond(over), Unrecorded: refusal}
 }
 
 // knownOver returns the lowest uptime at which this process knows that the promotion was over.
@@ -120,8 +120,9 @@ func (s Promoted) knownOver() int64 {
 	return s.Uptime
 }
 
-// after returns when the server's uptime has grown beyond this one, or will. The uptime grows with each full second of the time
-// of day. All Lockers must find the same instant, or instances that wait with the same tick would run it one after the other.
-func (s Promoted) after(uptime int64) clock.Instant {
-	return s.Heard.Add(-wire.Age(s.Uptime-uptime-1) - s.Fraction)
+// endOfUptimeSecond converts a value of uptime_in_seconds to our clock. The result may be in the future. The uptime grows with
+// each full second of the time of day. All Lockers must find the same instant, or instances that wait with the same tick would run
+// it one after the other.
+func (s Promoted) endOfUptimeSecond(seconds int64) clock.Instant {
+	return s.Heard.Add(-wire.Age(s.Uptime-seconds-1) - s.Fraction)
 }

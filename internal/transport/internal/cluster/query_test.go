@@ -39,7 +39,7 @@ func TestADiscoveryWaitsForEachPrimaryOnlyAsLongAsItDeserves(t *testing.T) {
 
 func TestAFirstContactOutlastsSlowConnectionsAndASilentSeed(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
-		r.with(func() { require.NotEmpty(t, r.meetings[0].History, "a primary counted as down") })
+		r.with(func() { require.NotEmpty(t, r.announcements[0].History, "a primary counted as down") })
 	}, func(r *rig) {
 		r.Seeds, r.d.isHung = []string{r.d.addr, r.b2.addr}, true
 		for _, v := range r.servers {
