@@ -30,6 +30,7 @@ type Identity struct {
 	Mode  ServerMode
 
 	Uptime          int64         // in seconds, as it has told it
+	RoughAge        time.Duration // Uptime plus [ExtraUptime], up to [Oldest]; the true age may be a second more or less
 	Fraction        time.Duration // how much of the present second is over on its clock
 	AtLeast, AtMost time.Duration // its age, up to [Oldest]
 	Early           time.Duration // in the second in which it has started, the rest of that second
@@ -136,6 +137,7 @@ func (id *Identity) readServer(info string) {
 	}
 	id.Uptime = InfoNumber(info, "uptime_in_seconds")
 	uptime := Age(id.Uptime) + Age(ExtraUptime(info))
+	id.RoughAge = uptime
 	id.AtLeast, id.AtMost = max(0, uptime-time.Second), uptime+time.Second
 	if micros := InfoNumber(info, "server_time_usec"); micros > 0 {
 		id.Fraction = time.Duration(micros%1e6) * time.Microsecond

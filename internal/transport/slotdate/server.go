@@ -60,8 +60,10 @@ var exportFields = []string{
 // ReadServer reads a reply to INFO that has the default sections and commandstats. It keeps no reference to info.
 func ReadServer(info string) Server {
 	field := func(name string) string { return strings.Clone(wire.InfoField(info, name)) }
+	id := wire.ReadInfo(info)
 	s := Server{
-		Run: strings.Clone(wire.RunOf(info)), history: field("master_replid"), formerHistory: field("master_replid2"),
+		Run: strings.Clone(id.RunID), history: id.History, formerHistory: field("master_replid2"),
+		age:    max(0, id.RoughAge-time.Second), // the uptime may have been rounded up
 		counts: counts{resets: field("cmdstat_config|resetstat")},
 	}
 	for _, name := range exportFields {
@@ -69,10 +71,6 @@ func ReadServer(info string) Server {
 	}
 	countsErrors := strings.Contains(info, "# Errorstats") && field("errorstat_ERRORSTATS_DISABLED") == ""
 	s.counted = countsErrors && strings.Contains(info, "# Commandstats")
-	if seconds, err := strconv.ParseInt(field("uptime_in_seconds"), 10, 32); err == nil {
-		seconds += wire.ExtraUptime(info)
-		s.age = time.Duration(max(0, seconds-1)) * time.Second // the uptime may have been rounded up
-	}
 	if micros, err := strconv.ParseInt(field("server_time_usec"), 10, 64); err == nil {
 		s.clock = time.UnixMicro(micros)
 	}

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	rejoinSeconds = 2   // how long a primary refuses keys after its start, or after the end of its loading
-	uptimeError   = 2   // the error, in seconds, that must be allowed for when the uptimes of two primaries are compared
-	youngSeconds  = 360 // after this uptime, a primary is assumed to accept writes; package guard allows 300 s for loading
+	rejoinDelay = 2 * time.Second // how long a primary refuses keys after its start, or after the end of its loading
+	uptimeError = 2 * time.Second // the error that must be allowed for when the uptimes of two primaries are compared
+	youngUptime = 6 * time.Minute // after this uptime, a primary is assumed to accept writes; package guard allows 300 s for loading
 )
 
 var errOnlyReads = errors.New("the primary refuses writes")
@@ -30,7 +30,7 @@ func (c *Cluster) tryYoungest(t *topology) {
 // tryKey returns why p refuses its keys, or nil. It returns errOnlyReads if p does not answer, or if it accepts scripts but
 // refuses writes, as it does after a restart with cluster-allow-reads-when-down. The write has an invalid argument, so it changes nothing.
 func (c *Cluster) tryKey(p *primary) error {
-	if p.uptime() > youngSeconds {
+	if p.uptime() > youngUptime {
 		return nil
 	}
 	replies, err := c.askWithin(p.member, c.urgentPatience(), c.Release.Trial(p.key), []any{"pexpire", p.key, "never"})
@@ -58,19 +58,19 @@ func (p *primary) service(refusal error) wire.Service {
 		// With RefusesKeys, holders would be allowed longer to restore their keys, trusting rivals to wait until p has rejoined.
 		// But a primary that has not answered may have rejoined already.
 		return wire.ServesReads
-	case wire.IsLasting(refusal) && p.uptime() > rejoinSeconds: // the ACL, for example, refuses before p could say CLUSTERDOWN
+	case wire.IsLasting(refusal) && p.uptime() > rejoinDelay: // the ACL, for example, refuses before p could say CLUSTERDOWN
 		return wire.HidesService
 	}
 	return wire.RefusesKeys
 }
 
-// latestLoad describes a primary that was seen loading its data in the last rejoinSeconds, and so must still refuse keys. Of
+// latestLoad describes a primary that was seen loading its data in the last rejoinDelay, and so must still refuse keys. Of
 // several, it picks the primary that may have finished first. Package guard uses the result to decide how long holders have to
 // restore their keys. refusal is the error that the most recently started primary gave for a key, or nil.
 // The result is nil if there is no such primary.
 func (t *topology) latestLoad(refusal error, now clock.Instant) *slotdate.Load {
 	rejoining := slices.DeleteFunc(t.up(), func(p *primary) bool {
-		return p.member.loading.run != p.runID || now.Since(p.member.loading.sent) > rejoinSeconds*time.Second
+		return p.member.loading.run != p.runID || now.Since(p.member.loading.sent) > rejoinDelay
 	})
 	if len(rejoining) == 0 {
 		return nil

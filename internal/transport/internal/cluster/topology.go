@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -45,7 +46,7 @@ func (p *primary) mayBeReplaced() bool {
 	return p.member.isSuspect.Load() || p.member.node.Fault() != nil
 }
 
-func (p *primary) uptime() int64 { return p.report.id.Uptime + wire.ExtraUptime(p.report.info) }
+func (p *primary) uptime() time.Duration { return p.report.id.RoughAge }
 
 // middle returns a slot by which the shard is recognized under another primary. A resharding usually moves the ends of a range.
 func (s *shard) middle() int {
