@@ -1,6 +1,13 @@
 // Package guard decides which nodes may vote on an acquire. A node may have lost keys in a restart
 // (the Redlock description calls for delayed restarts), or be a second name of another node's server.
 //
+// All evidence of lost keys feeds one formula:
+//
+//	since = min(max(start, promotion), the slot's date)
+//
+// A node votes once since is a window ago: the longest TTL that the key may have, plus the drift of two clocks. Only a promoted
+// server has a promotion, and only a Cluster has dates. [Settings.votesIn] and [Settings.settlesIn] adjust the window.
+//
 // A Locker passes on who each node says that it is, and asks the one judge before it sends an acquire:
 //
 //	started := g.Met(node, identity, sent, now)
