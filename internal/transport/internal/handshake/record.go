@@ -68,8 +68,9 @@ func (s Promoted) readRecord(reply wire.Value) (_ Promotion, ok bool) {
 	return s.dated(min(over, s.Uptime), nil), true
 }
 
-// mayBeCapped reports whether a record may come from commit 02d1038b, which took no uptime for longer than wire.Oldest. On an older
-// server, it dated even today's promotion at that uptime, less the age of a replica.
+// mayBeCapped reports whether the server has run for longer than wire.Oldest, while its record has an uptime in the second half of
+// that time. An earlier version capped the uptime at wire.Oldest, and stored that number less the age of a replica's connection.
+// Such a record can make today's promotion look years old.
 func (s Promoted) mayBeCapped(over int64) bool {
 	const limit = int64(wire.Oldest / time.Second)
 	return s.Uptime > limit && limit/2 < over && over <= limit
