@@ -14,6 +14,9 @@ import (
 
 // After a node has told of a flush, each held lease checks its token, and ends if a quorum lacks it. A check stores nothing. To
 // heal a minority at once could hide a rival that has come and gone, and would undo a flush of one node after another.
+//
+// Unlike [Table.verify], a check sends the questions of many leases together, and ignores TTLs and the answers of replicas. It
+// follows each new connection and each flush of another database, so it ends a lease only if a rival could win a quorum.
 
 const (
 	sampleSize      = 64
