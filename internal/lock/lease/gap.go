@@ -23,8 +23,8 @@ import (
 //     If the new primary refuses writes, they also end if the crashed one was back just before it.
 //   - A Cluster begins a new run when any of its primaries changes. If the lease's slot is known to have kept the
 //     token ([guard.Guard.HasKept]), there is nothing to restore, and no gap.
-//   - A shard that joins a Cluster loses no key. But the lease's key may have moved there and been flushed before this
-//     Locker had connected. So a key that is then free or another's is a gap, however soon the restore comes.
+//   - A shard that joins a Cluster loses no key. So nothing is restored, which would hide that the key has moved there
+//     and been flushed before this Locker had connected. The lease checks its token instead, as after a flush (flush.go).
 //
 // A lease with gaps on a quorum is lost. Ending the lease cannot take back a grant to another client, but it tells
 // the holder. A renewal that comes before the restore starts the restore, and does not treat the missing key as a
@@ -41,7 +41,6 @@ const (
 	lateAndDeclared                    // like late, and the node was declared intact by then, so no rival had to wait
 	overdue                            // a restore has failed, the token is still missing, and other clients may get the key now
 	overtaken                          // another token was there, and may belong to a new holder
-	vanished                           // the token was gone from a Cluster that had only gained shards
 )
 
 // hasGapOn reports whether node i may have given the key to another client. The caller holds l.mu, as for all Lease methods below.
@@ -55,7 +54,7 @@ func (l *Lease) isGap(i int, token restoration) bool {
 	switch token {
 	case inTime:
 		return false
-	case overtaken, lateAndDeclared, vanished:
+	case overtaken, lateAndDeclared:
 		return true
 	}
 	g := l.nodes.Guard
@@ -80,14 +79,18 @@ func (l *Lease) restorationOn(i int) restoration {
 // the token.
 func (l *Lease) noteIntact(i int) bool {
 	g, p, now := l.nodes.Guard, &l.on[i], l.nodes.Now()
-	run := g.Identity(i).Runs // read first, so that a restart after the call of HasKept is not recorded as harmless
+	id := g.Identity(i) // read first, so that a restart after the call of HasKept is not recorded as harmless
+	if l.nodes.Node(i).IsCluster() && id.HasOnlyGrownSince(p.run) {
+		p.run = id.Runs
+		return true
+	}
 	// A node that once had the token, and may still have it, counts only if it is the only node. With several nodes, the
 	// others may have kept the lease alive while this node missed so many renewals that its key expired.
 	hadToken := p.token == present || p.token == maybe && p.run > 0 && l.nodes.Len() == 1
 	if !hadToken || !g.HasKept(i, guard.Request{TTL: l.ttl, Key: l.keyName(0)}, now.Since(l.start.Add(p.set)), now) {
 		return false
 	}
-	p.run = run
+	p.run = id.Runs
 	return true
 }
 
@@ -111,9 +114,7 @@ func (l *Lease) noteGap(i int, outcome wire.Outcome, needed clock.Instant) {
 		// A late restore has stored the token, but its reply was lost, and with it the reply that showed the declaration.
 		p.found = lateAndDeclared
 	case outcome == wire.Done: // the token was there already, from the node's disk or from a restore that has been judged
-	case outcome == wire.Unknown && (p.found == overtaken || p.found == vanished):
-	case outcome != wire.Unknown && id.HasOnlyGrownSince(p.run):
-		p.found = vanished
+	case outcome == wire.Unknown && p.found == overtaken:
 	case outcome == wire.OtherToken && votedAtOnce:
 		p.found = overtaken
 	case !isLate:
@@ -177,8 +178,6 @@ func (l *Lease) whyGap() string {
 	for i := range l.on {
 		switch id := l.nodes.Guard.Identity(i); {
 		case !l.hasGapOn(i):
-		case l.on[i].found == vanished:
-			return "its key was gone when the Cluster's primary " + id.Change + ", as after a flush of that shard"
 		case id.Change != "":
 			return "the Cluster's primary " + id.Change + outcome
 		case id.Replaced:

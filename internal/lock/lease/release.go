@@ -282,7 +282,7 @@ func (d *deletion) count(i int, reply answer) {
 // evicted or deleted by hand before a broken connection or a restart, or if a rival has taken and released it after a failover.
 func (d *deletion) confirms(i int, outcome wire.Outcome) bool {
 	l, p := d.lease, &d.lease.on[i]
-	forgot := l.forgot(i) && !l.noteIntact(i) && !l.nodes.Guard.Identity(i).HasOnlyGrownSince(p.run)
+	forgot := l.forgot(i) && !l.noteIntact(i)
 	if forgot {
 		l.noteGap(i, outcome, d.released)
 	}

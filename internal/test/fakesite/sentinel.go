@@ -20,6 +20,7 @@ type Opinion struct {
 	Since       time.Time // when it has switched to Named, started or been reset
 
 	PartedSince time.Time // since when it has not reached the other Sentinels; zero if it does
+	DeafSince   time.Time // since when it has got no news from them; [Site.Tell] clears it
 	lonelyUntil time.Time // after a reset, it knows no peer until then
 }
 
@@ -39,7 +40,7 @@ func (s *Site) Tell(sentinels ...*Server) {
 	for _, v := range sentinels {
 		var former, next *Server
 		s.Locked(func() {
-			former, next = v.Named, s.Shards[0].Primary
+			former, next, v.DeafSince = v.Named, s.Shards[0].Primary, time.Time{}
 			if v.ConfigEpoch != s.Epoch {
 				v.Named, v.ConfigEpoch, v.Since = next, s.Epoch, time.Now()
 			}
@@ -101,11 +102,15 @@ func (v *Server) describePeer(peer *Server) wire.Value {
 			silence = max(silence, time.Since(since))
 		}
 	}
+	withoutNews := silence
+	if !v.DeafSince.IsZero() { // when a partition ends, pings are answered before the next hello comes
+		withoutNews = max(silence, time.Since(v.DeafSince))
+	}
 	flags := "sentinel"
 	if peer.isStopped {
 		flags += ",disconnected"
 	}
 	host, port := peer.hostAndPort()
 	return texts("ip", host, "port", port, "runid", peer.id, "flags", flags, "last-ping-sent", millis(silence),
-		"last-ok-ping-reply", millis(silence+usualAge), "last-hello-message", millis(silence+usualAge))
+		"last-ok-ping-reply", millis(silence+usualAge), "last-hello-message", millis(withoutNews+usualAge))
 }

@@ -31,6 +31,7 @@ const (
 	flushed    cause = "a flush"
 	restarted  cause = "a restart"
 	failedOver cause = "a failover"
+	removed    cause = "the removal of a shard"
 )
 
 // loss is an event that has taken keys from servers.
@@ -44,13 +45,15 @@ type loss struct {
 type hold struct {
 	process *process
 	lock    *redlock.Lock
+	number  int
 	token   string
 	granted time.Time
 	ends    time.Time // zero while its holder works
 
-	hasLeft bool  // its process has exited with the lock
-	result  error // of Do or Release
-	rivals  []*hold
+	hasLeft    bool  // its process has exited with the lock
+	isFinished bool  // Do or Release has returned
+	result     error // of Do or Release
+	rivals     []*hold
 
 	losses   []loss      // after which its token was missing
 	away     []time.Time // the samples at which the holder lacked a quorum
@@ -58,7 +61,7 @@ type hold struct {
 }
 
 func (h *hold) String() string {
-	return fmt.Sprintf("%s (%s, %.8s)", h.process.user, h.lock.Key(), h.token)
+	return fmt.Sprintf("%s (%s, #%d)", h.process.user, h.lock.Key(), h.number)
 }
 
 func (h *hold) isOpen() bool { return h.ends.IsZero() || time.Now().Before(h.ends) }
@@ -77,8 +80,8 @@ type checker struct {
 func (c *checker) grant(p *process, k *redlock.Lock) *hold {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	h := &hold{process: p, lock: k, token: k.Token(), granted: time.Now()}
-	c.run.log(p.user, "gets %s as %.8s", k.Key(), h.token)
+	h := &hold{process: p, lock: k, number: len(c.holds), token: k.Token(), granted: time.Now()}
+	c.run.log(p.user, "gets %s as #%d", k.Key(), h.number)
 	c.run.report.Grant()
 	for _, other := range c.holds {
 		if other.isOpen() && other.lock.Key() == k.Key() {
@@ -104,14 +107,14 @@ func (c *checker) leave(h *hold) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h.ends, h.hasLeft = time.Now().Add(h.lock.Validity()), true
-	c.run.log(h.process.user, "exits, and relies on %.8s for %v", h.token, h.lock.Validity())
+	c.run.log(h.process.user, "exits, and relies on #%d for %v", h.number, h.lock.Validity())
 }
 
 func (c *checker) finish(h *hold, result error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	h.result = result
-	c.run.log(h.process.user, "ends %.8s: %v", h.token, result)
+	h.result, h.isFinished = result, true
+	c.run.log(h.process.user, "ends #%d: %v", h.number, result)
 }
 
 // isStored reports whether a quorum has the token.
@@ -140,8 +143,8 @@ func (c *checker) audit(why cause, servers ...*fakesite.Server) {
 	}
 }
 
-// mayStillLose is also true while a release may be on its way.
-func (h *hold) mayStillLose() bool { return h.isOpen() || time.Since(h.ends) < time.Second }
+// mayStillLose is also true while a release is on its way.
+func (h *hold) mayStillLose() bool { return h.isOpen() || !h.hasLeft && !h.isFinished }
 
 // watch samples until ctx ends.
 func (c *checker) watch(ctx context.Context) {

@@ -137,6 +137,9 @@ func (r *run) move(d dice, slots int, to *fakesite.Shard) {
 	step(func() {
 		r.lagMaps(d)
 		s.EndMove(slots)
+		if !slices.Contains(s.Owners[:], from) {
+			r.check.audit(removed, from.Primary)
+		}
 		r.log("events", "range %d has moved", slots)
 	})
 }

@@ -26,6 +26,7 @@ var exceptions = []exception{
 		flush, ok := h.flushBefore(rival)
 		return ok && c.arrivals[flush.servers[0]].After(h.granted) && h.ends.Sub(flush.at) <= 30*time.Second
 	}},
+	{"safety.md, Held locks: a holder that needs over 2 s gets ErrLost", []string{LocksLive}, (*checker).missesRestore},
 }
 
 // isExcused reports whether an exception covers what h and its rival have done against a rule, and counts that exception.
@@ -61,4 +62,15 @@ func (*checker) missesFlushInOutage(h, rival *hold) bool {
 		}
 	}
 	return ok && limit == reconnectAndLook && h.ends.Sub(latest) <= limit
+}
+
+// missesRestore reports whether a primary has restarted, failed over or left, and the holder could then not ask for its key in time.
+// In a Cluster that can be another primary, if the holder's own is silent (limits.md, Cluster).
+func (c *checker) missesRestore(h, _ *hold) bool {
+	const safeTime = 900 * time.Millisecond
+	return slices.ContainsFunc(c.losses, func(l loss) bool {
+		end := l.at.Add(3 * time.Second) // a Cluster's primary refuses keys for the first 2 s
+		away := slices.DeleteFunc(slices.Clone(h.away), func(at time.Time) bool { return at.Before(l.at) || at.After(end) })
+		return l.cause != flushed && l.at.After(h.granted) && l.at.Before(h.ends) && time.Duration(len(away))*samplePeriod >= safeTime
+	})
 }

@@ -105,7 +105,7 @@ func (r *run) partition(d dice, primary *fakesite.Server) (heal func()) {
 	await(func() bool { return r.claim(peerLists) })
 	beside := pick(d, s.Sentinels...)
 	isSmall := func(v *fakesite.Server) bool { return v == primary || v == beside }
-	s.Locked(func() { beside.PartedSince = time.Now() })
+	s.Locked(func() { beside.PartedSince, beside.DeafSince = time.Now(), time.Now() })
 	var unblocks []func()
 	var stranded []string
 	for _, user := range slices.Concat(services, jobs) {

@@ -122,8 +122,8 @@ func (c *Cluster) publish(t, former *topology, q *topologyQuery) {
 		}
 	}
 	isOwner := func(m *member) bool { return m.isOwner.Load() }
-	if !isNewRun && !c.Trusted && slices.ContainsFunc(changed, isOwner) {
-		c.Hooks.Flushed(false) // a primary has a new address, and may have been flushed while no socket of ours led to it
+	if former != nil && wire.KeepsPrimaries(former.run, t.run) && !c.Trusted && slices.ContainsFunc(changed, isOwner) {
+		c.Hooks.Flushed(false) // a primary is new or has a new address, and may have been flushed while no socket of ours led to it
 	}
 }
 
