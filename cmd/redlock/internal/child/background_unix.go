@@ -58,7 +58,7 @@ func (c *Child) hasStraysInSession() bool {
 		return true
 	}
 	for range sureLooks {
-		if len(inSession(mark{variable: c.mark, inSession: true})) > 0 {
+		if len(inSession(mark{variable: c.config.Mark, inSession: true})) > 0 {
 			return true
 		}
 	}
@@ -100,8 +100,8 @@ func (c *Child) onLongWait() {
 	if len(names) == 0 && !c.gone && !isGone(c.pgid) {
 		names = []string{fmt.Sprintf("process group %d", c.pgid)}
 	}
-	if c.onWait != nil && len(names) > 0 {
-		c.onWait(names)
+	if c.config.OnWait != nil && len(names) > 0 {
+		c.config.OnWait(names)
 	}
 }
 
@@ -110,7 +110,7 @@ func (c *Child) onLongWait() {
 func (c *Child) controlBackground(s syscall.Signal) {
 	switch s {
 	case syscall.SIGCONT:
-		c.goOn(c.mayGoOn())
+		c.goOn(c.config.MayGoOn())
 	case syscall.SIGTSTP:
 		_ = c.signalGroup(s) // if the group runs on, the keeper kills it before the lock ends
 		c.suspend(false)
@@ -124,7 +124,7 @@ func (c *Child) spareDaemons() {
 }
 
 // markToEnd returns the mark of the strays that end with the job. Only watch may call it without mu.
-func (c *Child) markToEnd() mark { return mark{variable: c.mark, inSession: c.waits} }
+func (c *Child) markToEnd() mark { return mark{variable: c.config.Mark, inSession: c.waits} }
 
 // group returns the command's process group, or noGroup once that is gone. Only watch may call it without mu.
 func (c *Child) group() int {

@@ -12,15 +12,10 @@ import (
 // Child is a running command in its own process group, together with the processes it starts. A
 // signal reaches all of them. Safe for concurrent use.
 type Child struct {
+	config   Config
 	pgid     int         // of the group, and the command's process id
-	mark     string      // finds processes outside the group
-	tree     descendants // finds those without the mark
-	grace    time.Duration
-	single   bool // see Config.SingleChild
-	close    bool // see Config.Close
-	onWait   func([]string)
+	tree     descendants // finds the processes outside the group that lack Config.Mark
 	keeper   *keeper
-	mayGoOn  func() bool
 	terminal *terminal
 	witness  *witness       // nil without a terminal
 	key      os.Signal      // see Key
@@ -58,7 +53,7 @@ func (c *Child) watch() {
 		case s := <-c.control:
 			switch s {
 			case syscall.SIGCONT:
-				c.goOn(c.mayGoOn())
+				c.goOn(c.config.MayGoOn())
 			case syscall.SIGTTIN, syscall.SIGTTOU:
 				// Not to the group: a process without a handler stops, and we would learn that only of the command.
 				// Its id is still ours, because only this loop waits for it.
@@ -123,10 +118,10 @@ func (c *Child) look() syscall.WaitStatus {
 	}
 	c.exited = true
 	close(c.reaped)
-	othersMayStay := !c.ending && !c.single
+	othersMayStay := !c.ending && !c.config.SingleChild
 	c.wasKilled = othersMayStay && showsKill(status)
 	byItself := othersMayStay && !c.wasKilled
-	c.free = byItself && (c.close || isEmpty(c.pgid) && !c.hasStraysInSession())
+	c.free = byItself && (c.config.Close || isEmpty(c.pgid) && !c.hasStraysInSession())
 	c.gone = c.free
 	if byItself && !c.free {
 		c.waits = true
@@ -174,7 +169,7 @@ func (c *Child) LeftOthers() bool { return c.free && c.hasOthers() }
 func (c *Child) StoppedOthers() bool { return c.hadOthers }
 
 func (c *Child) hasOthers() bool {
-	return !isGone(c.pgid) || strays(mark{variable: c.mark}, c.pgid, 0)+c.tree.signal(0) > 0
+	return !isGone(c.pgid) || strays(mark{variable: c.config.Mark}, c.pgid, 0)+c.tree.signal(0) > 0
 }
 
 // Status is the command's exit status, or 128+n if signal n ended it. If the command has succeeded, but signal n has cut

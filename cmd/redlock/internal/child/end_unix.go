@@ -25,8 +25,8 @@ func (c *Child) awaitRest() {
 	if !allAsked {
 		_ = c.Terminate() // the kill follows
 	}
-	if c.grace != 0 {
-		defer time.AfterFunc(c.grace, func() { _ = c.Kill() }).Stop()
+	if c.config.Grace != 0 {
+		defer time.AfterFunc(c.config.Grace, func() { _ = c.Kill() }).Stop()
 	}
 	rest := straysOf{mark: c.markToEnd(), group: c.group(), tree: &c.tree}
 	for looks := lastLooks; looks > 0; {
@@ -123,7 +123,7 @@ func (c *Child) end(s syscall.Signal) error {
 	pgid, waits := c.pgid, c.waits
 	c.mu.Unlock()
 	if pgid != 0 && !waits {
-		strays(mark{variable: c.mark}, pgid, s)
+		strays(mark{variable: c.config.Mark}, pgid, s)
 	}
 	if s == syscall.SIGKILL {
 		c.tree.signal(s)

@@ -19,7 +19,7 @@ func (c *Child) Forward(s os.Signal) error {
 		<-c.reaped
 	}
 	switch {
-	case c.single:
+	case c.config.SingleChild:
 		return c.signalCommand(number)
 	case ends:
 		return c.end(number)

@@ -18,19 +18,14 @@ import (
 // call.
 func Start(config Config) (*Child, error) {
 	c := &Child{
-		mark:    config.Mark,
-		grace:   config.Grace,
-		single:  config.SingleChild,
-		close:   config.Close,
-		onWait:  config.OnWait,
-		mayGoOn: config.MayGoOn,
+		config:  config,
 		changes: make(chan os.Signal, 1),
 		control: make(chan os.Signal, 8),
 		reaped:  make(chan struct{}),
 		over:    make(chan struct{}),
 	}
-	if c.mayGoOn == nil {
-		c.mayGoOn = func() bool { return true }
+	if c.config.MayGoOn == nil {
+		c.config.MayGoOn = func() bool { return true }
 	}
 	if config.Keeper != nil {
 		var err error

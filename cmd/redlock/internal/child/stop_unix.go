@@ -25,7 +25,7 @@ func (c *Child) stopped(by syscall.Signal) {
 	c.pausing = false
 	switch {
 	case wantsTerminal && c.terminal.fd < 0: // there is no terminal to wait for, and no shell to continue it
-		c.goOn(c.mayGoOn())
+		c.goOn(c.config.MayGoOn())
 	case wantsTerminal && c.terminal.isOurs():
 		c.terminal.lendTo(c.pgid)
 		c.goOn(true)
@@ -51,7 +51,7 @@ func (c *Child) suspend(wantsTerminal bool) {
 		c.mu.Unlock()
 		return
 	}
-	mayGoOn := c.mayGoOn()
+	mayGoOn := c.config.MayGoOn()
 	if mayGoOn && hadTerminal && c.terminal.isOurs() {
 		c.terminal.lendTo(c.pgid)
 	}
