@@ -93,13 +93,9 @@ func readPassword(variable, file string) (string, error) {
 
 // readSetting returns one password from a config file.
 func readSetting(file, setting string) (string, error) {
-	content, err := readNamed(file)
+	s, _, err := Sources{File: file, Warn: func(string) {}}.readFile() // Load has already given the warnings
 	if err != nil {
-		return "", fmt.Errorf("config file: %w", err)
-	}
-	s, err := parseConfig(content)
-	if err != nil {
-		return "", fmt.Errorf("config file %s: %w", file, err)
+		return "", err
 	}
 	password := *s.fields()[setting].(*string)
 	if password == "" {
