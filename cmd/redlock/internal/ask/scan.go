@@ -153,9 +153,7 @@ func (s *scanner) keepLocks(names []string, values valueFunc) error {
 // isOtherData reports whether a read failed because the key is gone, is not a string, or is outside the
 // user's keys.
 func isOtherData(err error) bool {
-	text := err.Error()
-	deniesKey := strings.HasPrefix(text, "NOPERM") && strings.Contains(text, "to access")
-	return errors.Is(err, redis.Nil) || strings.HasPrefix(text, "WRONGTYPE") || deniesKey
+	return errors.Is(err, redis.Nil) || redis.HasErrorPrefix(err, "WRONGTYPE") || wire.DeniesKey(err)
 }
 
 // escaped makes a text stand for itself in a pattern.
