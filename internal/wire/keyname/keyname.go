@@ -15,10 +15,10 @@ import (
 
 // The limits of one lock. A command with many keys blocks its node for all other clients.
 const (
-	MaxBytes = 1 << 20 // of one key
+	MaxBytes   = 1 << 20 // of one key
+	MaxPermits = 1024    // ten bits, as for the worker's number in an ID
 
 	maxKeys     = 1000
-	maxPermits  = 1024 // ten bits, as for the worker's number in an ID
 	maxAllBytes = 8 << 20
 )
 
@@ -63,7 +63,7 @@ func MostPermits(keys []string, prefix string) int {
 	for _, key := range keys {
 		all += len(prefix) + len(key)
 	}
-	return min(maxPermits/len(keys), maxAllBytes/all)
+	return min(MaxPermits/len(keys), maxAllBytes/all)
 }
 
 // CheckPermits refuses a number of permits that is out of range.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 	"github.com/redlock-go/redlock/internal/wire"
 	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
@@ -140,7 +139,7 @@ func (s *scanner) keepLocks(names []string, values valueFunc) error {
 		}
 		stored, permit := wire.SplitPermit(wire.WithoutSlot(names[i]))
 		key, hasPrefix := strings.CutPrefix(stored, s.prefix)
-		if !hasPrefix || permit >= cli.MaxHolders {
+		if !hasPrefix || permit >= keyname.MaxPermits {
 			continue
 		}
 		if keyname.Check([]string{key}, s.prefix) == nil {

@@ -6,10 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
-
-// MaxHolders is the library's limit for [redlock.Permits].
-const MaxHolders = 1024
 
 // Holders is the value of --holders, or 0 without the flag.
 type Holders int
@@ -21,12 +19,12 @@ func (h *Holders) Register(c *cobra.Command) {
 
 // Check refuses a number out of range.
 func (h Holders) Check(c *cobra.Command, keys []string) error {
-	inRange := 1 <= h && h <= MaxHolders
+	inRange := 1 <= h && h <= keyname.MaxPermits
 	switch {
 	case c.Flags().Changed("holders") && !inRange:
-		return UsageError(c, fmt.Sprintf("--holders %d is outside 1 … %d", h, MaxHolders))
-	case int(h)*len(keys) > MaxHolders:
-		return UsageError(c, fmt.Sprintf("--holders %d times %d keys is above %d", h, len(keys), MaxHolders))
+		return UsageError(c, fmt.Sprintf("--holders %d is outside 1 … %d", h, keyname.MaxPermits))
+	case int(h)*len(keys) > keyname.MaxPermits:
+		return UsageError(c, fmt.Sprintf("--holders %d times %d keys is above %d", h, len(keys), keyname.MaxPermits))
 	}
 	return nil
 }
