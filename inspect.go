@@ -128,7 +128,6 @@ func (l *Locker) InspectPermits(ctx context.Context, key string, n int) ([]*Stat
 	return states, err
 }
 
-// stateOf makes the State from the answers of the nodes.
 func (l *Locker) stateOf(key string, readings nodeset.Readings) *State {
 	holder := readings.OnQuorum(l.nodes.Quorum)
 	s := &State{

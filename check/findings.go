@@ -73,7 +73,6 @@ var rules = []struct {
 	{code: "distant-node", each: (*survey).distantNode},
 }
 
-// findings applies the rules.
 func (s *survey) findings() []Finding {
 	var found []Finding
 	order := make(map[string]int) // the nodes as a whole come first

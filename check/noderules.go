@@ -263,7 +263,6 @@ func (s *survey) uptimeLimit(f *facts) remark {
 		"so they will stop together: restart each on a different day", phrase.Duration(sameStart), strings.Join(together, ", "))
 }
 
-// days writes a long time in days.
 func days(d time.Duration) string {
 	return strconv.FormatFloat(d.Hours()/24, 'f', 1, 64) + " days"
 }

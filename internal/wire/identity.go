@@ -64,7 +64,6 @@ type Change struct {
 // ServerMode is the kind of a server.
 type ServerMode uint8
 
-// These are the modes.
 const (
 	Standalone ServerMode = iota
 	ClusterMode
@@ -74,7 +73,6 @@ const (
 // Role is a server's part in replication.
 type Role uint8
 
-// These are the roles.
 const (
 	Untold Role = iota
 	Primary
@@ -84,7 +82,6 @@ const (
 // Service is what a primary of a Cluster has done with a command that has a key. It refuses keys for a moment after its start.
 type Service uint8
 
-// These are the results of that trial.
 const (
 	Untried Service = iota
 	ServesKeys

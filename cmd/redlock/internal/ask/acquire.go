@@ -231,7 +231,6 @@ type grant struct {
 	Permit *int `json:"permit,omitempty"` // with --holders
 }
 
-// print tells of a lock.
 func (q *acquire) print(lock *redlock.Lock) error {
 	g := grant{
 		Key: lock.Key(), Token: lock.Token(), Fence: lock.Fence(), Nodes: lock.Nodes(),

@@ -167,7 +167,6 @@ func (r *run) settings(given func(flag string) bool) error {
 	return nil
 }
 
-// options returns the options for the library.
 func (r *run) options() []redlock.AcquireOption {
 	options := append(r.shared.Options(), redlock.AutoRenew(), r.holders.Option())
 	if r.maxHold != 0 {
