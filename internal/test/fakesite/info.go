@@ -34,8 +34,8 @@ func (v *Server) info(sections []string) string {
 		case "clients":
 			fmt.Fprintf(&b, "# Clients\r\ntracking_clients:%d\r\n", len(v.tracking))
 		case "persistence":
-			fmt.Fprintf(&b, "# Persistence\r\nloading:0\r\nrdb_last_load_keys_expired:0\r\nrdb_last_load_keys_loaded:0\r\naof_enabled:%d\r\n",
-				oneIf(v.keptKeys))
+			b.WriteString("# Persistence\r\nloading:0\r\nrdb_last_load_keys_expired:0\r\n")
+			fmt.Fprintf(&b, "rdb_last_load_keys_loaded:%d\r\naof_enabled:%d\r\n", v.syncedKeys, oneIf(v.keptKeys))
 		case "replication":
 			fmt.Fprintf(&b, "# Replication\r\nrole:%s\r\nconnected_slaves:%d\r\nmaster_replid:%s\r\nmaster_replid2:%s\r\n",
 				v.Role, oneIf(v.linkedReplica() != nil), v.History, cmp.Or(v.formerHistory, noHistory))

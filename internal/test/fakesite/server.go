@@ -64,6 +64,7 @@ type Server struct {
 	hangs            int       // how many calls of Freeze are in force
 	isStopped        bool
 	keptKeys         bool // in its latest start
+	syncedKeys       int  // how many it has loaded in the latest full synchronization of this run
 	scriptHasWritten bool // a full server lets such a script go on
 	scripts          map[string]luascript.Script
 	tracking         map[*peers.Peer]bool // the clients that are told of a flush
@@ -113,8 +114,10 @@ func (v *Server) Boot(keepsKeys bool) {
 	} else {
 		v.StartEmpty()
 	}
+	var linked *Shard
 	v.site.Locked(func() {
 		clear(v.scripts)
+		v.syncedKeys = 0
 		v.Exports, v.asks, v.Promotions, v.formerHistory, v.keptKeys = 0, 0, 0, "", keepsKeys
 		v.isStopped, v.silentSince, v.Since = false, time.Time{}, time.Now()
 		sh := v.site.shardOf(v)
@@ -126,8 +129,12 @@ func (v *Server) Boot(keepsKeys bool) {
 		}
 		if sh.Replica.Role == Replica {
 			sh.Replica.History, sh.Replica.linkedAt = sh.Primary.History, time.Now()
+			linked = sh
 		}
 	})
+	if linked != nil {
+		v.site.noteFullSync(linked)
+	}
 }
 
 // Freeze makes the process hang until thaw is called, or until it crashes.

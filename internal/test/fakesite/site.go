@@ -156,8 +156,11 @@ func (s *Site) Replicate(sh *Shard) {
 }
 
 // Promote makes the replica the primary. The former primary goes on as before until [Site.Demote], and each Sentinel names it until
-// [Site.Tell].
-func (s *Site) Promote(sh *Shard) {
+// [Site.Tell]. In a Sentinel set, the clients of the replica lose their connections.
+func (s *Site) Promote(sh *Shard) { s.disconnectClients(s.swapRoles(sh)) }
+
+// swapRoles returns the new primary.
+func (s *Site) swapRoles(sh *Shard) *Server {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	former, next := sh.Primary, sh.Replica
@@ -171,10 +174,11 @@ func (s *Site) Promote(sh *Shard) {
 		next.Promotions++
 	}
 	next.belief, next.linkedAt = nil, time.Time{}
+	return next
 }
 
 // Demote makes the former primary a replica of its successor. Unless the successor has all its writes, it needs a full
-// synchronization, for which it empties itself.
+// synchronization, for which it empties itself. In a Sentinel set, its clients lose their connections.
 func (s *Site) Demote(sh *Shard, isLossless bool) {
 	var former *Server
 	s.Locked(func() {
@@ -190,8 +194,25 @@ func (s *Site) Demote(sh *Shard, isLossless bool) {
 	})
 	if !isLossless {
 		former.Flush()
+		s.noteFullSync(sh)
 	}
 	s.Replicate(sh)
+	s.disconnectClients(former)
+}
+
+// noteFullSync makes the replica's INFO show a full synchronization. A Locker reads that once the replica is promoted.
+func (s *Site) noteFullSync(sh *Shard) {
+	var primary, replica *Server
+	s.Locked(func() { primary, replica = sh.Primary, sh.Replica })
+	keys := len(primary.Server().Keys())
+	s.Locked(func() { replica.formerHistory, replica.syncedKeys = "", keys })
+}
+
+// disconnectClients is the CLIENT KILL that Sentinels send with each change of a server's role.
+func (s *Site) disconnectClients(v *Server) {
+	if s.Kind == SentinelSet {
+		v.Cut()
+	}
 }
 
 // copyKeys copies strings and sorted sets, which are all that locks store.
