@@ -53,7 +53,7 @@ func (s *Site) Tell(sentinels ...*Server) {
 	}
 }
 
-// Reset is SENTINEL RESET. The Sentinel finds its peers again after lonely.
+// Reset is SENTINEL RESET. After lonely, the Sentinel lists each peer again from which it hears.
 func (v *Server) Reset(lonely time.Duration) {
 	v.site.Locked(func() { v.Since, v.lonelyUntil = time.Now(), time.Now().Add(lonely) })
 }
@@ -80,11 +80,12 @@ func (v *Server) answerAsSentinel(subcommand string) wire.Value {
 	case "get-master-addr-by-name":
 		return texts(host, port)
 	case "master":
-		return texts("ip", host, "port", port, "config-epoch", strconv.Itoa(v.ConfigEpoch), "role-reported-time", millis(time.Since(v.Since)))
+		return texts("ip", host, "port", port, "config-epoch", strconv.Itoa(v.ConfigEpoch),
+			"role-reported-time", millis(time.Since(v.Since)))
 	case "sentinels":
 		var others []wire.Value
 		for _, other := range v.site.Sentinels {
-			if other != v && !time.Now().Before(v.lonelyUntil) {
+			if heard := time.Now().Add(-v.silenceOf(other)); other != v && !heard.Before(v.lonelyUntil) {
 				others = append(others, v.describePeer(other))
 			}
 		}
@@ -93,24 +94,33 @@ func (v *Server) answerAsSentinel(subcommand string) wire.Value {
 	return failure("ERR unknown subcommand '" + subcommand + "'")
 }
 
-// describePeer returns an entry of SENTINEL SENTINELS. The caller holds site.mu.
-func (v *Server) describePeer(peer *Server) wire.Value {
-	const usualAge = 100 * time.Millisecond
-	var silence time.Duration
+// silenceOf returns for how long v has not heard from a peer, or 0 if it does. The caller holds site.mu.
+func (v *Server) silenceOf(peer *Server) (silence time.Duration) {
 	for _, since := range []time.Time{peer.silentSince, peer.PartedSince, v.PartedSince} {
 		if !since.IsZero() {
 			silence = max(silence, time.Since(since))
 		}
 	}
-	withoutNews := silence
+	return silence
+}
+
+// describePeer returns an entry of SENTINEL SENTINELS. The caller holds site.mu.
+func (v *Server) describePeer(peer *Server) wire.Value {
+	const usualAge = 100 * time.Millisecond
+	pending := v.silenceOf(peer)
+	heard := pending + usualAge
+	if uptime := time.Since(v.Started()); pending > uptime { // it knows the peer only from its file, and dates all from its start
+		pending, heard = uptime, uptime
+	}
+	withoutNews := heard
 	if !v.DeafSince.IsZero() { // when a partition ends, pings are answered before the next hello comes
-		withoutNews = max(silence, time.Since(v.DeafSince))
+		withoutNews = max(heard, min(time.Since(v.DeafSince), time.Since(v.Started())))
 	}
 	flags := "sentinel"
 	if peer.isStopped {
 		flags += ",disconnected"
 	}
 	host, port := peer.hostAndPort()
-	return texts("ip", host, "port", port, "runid", peer.id, "flags", flags, "last-ping-sent", millis(silence),
-		"last-ok-ping-reply", millis(silence+usualAge), "last-hello-message", millis(withoutNews+usualAge))
+	return texts("ip", host, "port", port, "runid", peer.id, "flags", flags, "last-ping-sent", millis(pending),
+		"last-ok-ping-reply", millis(heard), "last-hello-message", millis(withoutNews))
 }
