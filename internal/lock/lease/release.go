@@ -229,11 +229,28 @@ func (d *deletion) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 func (d *deletion) Answer(c *node.Call, from node.Answer) {
 	i := int(c.Index)
 	reply := d.read(i, d.cmd, &from)
+	if d.isFromLaggingReplica(i, reply.Outcome) {
+		reply = d.read(i, d.cmd, &node.Answer{Err: errReplicaLacksKey})
+	}
 	if check := d.newRunCheck(i, &reply, from.Known); check != nil {
 		check.ask()
 		return
 	}
 	d.count(i, reply)
+}
+
+var errReplicaLacksKey = errors.New("the server has become a replica, and may not have got the key from its primary yet")
+
+// isFromLaggingReplica reports whether node i has had the token, and now leads to a replica that lacks it. After a failover, the
+// former primary may be back as an empty replica before the Sentinels name its successor. That does not show that the lock was lost.
+func (d *deletion) isFromLaggingReplica(i int, outcome wire.Outcome) bool {
+	l := d.lease
+	if outcome == wire.Done || outcome == wire.Unknown || !l.nodes.Node(i).IsReplica() {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.on[i].run > 0
 }
 
 // count counts the vote of node i. If the release may not have reached the node, the node is owed another release.

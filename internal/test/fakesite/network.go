@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"syscall"
 
@@ -36,6 +35,19 @@ func (s *Site) Block(user string, servers ...*Server) (unblock func()) {
 	}
 	add(1)
 	return func() { add(-1) }
+}
+
+// WithoutLogins calls f, and meanwhile ends each connection of the user that is still logging in. go-redis holds a mutex while it
+// connects a subscription, so closing a Locker could otherwise wait for that mutex, which stops virtual time.
+func (s *Site) WithoutLogins(user string, f func()) {
+	s.Locked(func() {
+		s.exiting[user] = true
+		for _, c := range s.sockets {
+			c.followExit()
+		}
+	})
+	defer s.Locked(func() { delete(s.exiting, user) })
+	f()
 }
 
 // SwapAddresses lets the addresses that lead to two servers lead to each other's server. Open connections stay.
@@ -117,9 +129,9 @@ type socket struct {
 	up, down *fakenode.Link
 	remote   net.Addr
 
-	hasWritten, hasSubscribed atomic.Bool
-	isClosed                  atomic.Bool // by the client
-	hasEnded                  atomic.Bool // either end has closed it
+	hasLoggedIn, hasSubscribed atomic.Bool
+	isClosed                   atomic.Bool // by the client
+	hasEnded                   atomic.Bool // either end has closed it
 }
 
 // followBlocks needs site.mu.
@@ -133,21 +145,36 @@ func (c *socket) followBlocks() {
 	}
 }
 
+// followExit needs site.mu.
+func (c *socket) followExit() {
+	if c.site.exiting[c.path.user] && !c.hasLoggedIn.Load() {
+		_ = serverEnd{c.peer, c}.Close() // a pipe's Close never fails
+	}
+}
+
 func (c *socket) end() {
 	if !c.hasEnded.Swap(true) {
 		c.site.Connections.Add(-1)
 	}
 }
 
+// noteLogin takes the first bytes that the client writes. Without a login, it has no name.
+func (c *socket) noteLogin(p []byte) {
+	switch args, _, _, _ := resp.ParseCommand(p); {
+	case len(args) == 0 || !slices.Contains([]string{"hello", "auth", "client"}, args[0]):
+		c.hasLoggedIn.Store(true)
+	case len(args) > 3 && args[2] == "auth":
+		c.site.Locked(func() {
+			c.path.user = args[3]
+			c.followBlocks()
+			c.followExit()
+		})
+	}
+}
+
 func (c *socket) Write(p []byte) (int, error) {
-	if !c.hasWritten.Swap(true) {
-		args, _, _, _ := resp.ParseCommand(p) // without a login, the client has no name
-		if len(args) > 3 && strings.EqualFold(args[2], "auth") {
-			c.site.Locked(func() {
-				c.path.user = args[3]
-				c.followBlocks()
-			})
-		}
+	if !c.hasLoggedIn.Load() {
+		c.noteLogin(p)
 	}
 	if bytes.Contains(p, []byte("\r\nsubscribe\r\n")) {
 		c.hasSubscribed.Store(true)

@@ -78,6 +78,9 @@ func newServer(s *Site, i int, r Role) *Server {
 	v.Name, v.asking, v.History = v.Addr, make(map[*peers.Peer]bool), v.newHistory()
 	v.Intercept(func(c *peers.Peer, args []string) bool {
 		reply, ok := v.answer(c, args)
+		if s.Trace != nil && !fakenode.InScript(c) {
+			s.Trace(v.Addr, "%.100q: %.100q", strings.Join(args, " "), resp.AppendReply(nil, reply))
+		}
 		if ok {
 			c.WriteRaw(string(resp.AppendReply(nil, reply)))
 		}
@@ -203,8 +206,8 @@ func (v *Server) answer(c *peers.Peer, args []string) (wire.Value, bool) {
 	}
 	if !isInScript {
 		v.site.Commands.Add(1)
-		if isWrite(command) || isScript(command) {
-			v.awaitEndOfPause()
+		if (isWrite(command) || isScript(command)) && !v.outlastsPause() {
+			return failure("ERR the server has crashed"), true // its client has gone
 		}
 		if redirection := v.redirect(c, args); redirection != "" {
 			return failure(redirection), true
@@ -271,10 +274,17 @@ func (v *Server) refuses(command string, isInScript bool) bool {
 	return !mayGoOn && (command == "SET" || command == "ZADD")
 }
 
-func (v *Server) awaitEndOfPause() {
-	var until time.Time
-	v.site.Locked(func() { until = v.PausedUntil })
-	time.Sleep(time.Until(until))
+// outlastsPause waits for the end of a pause of writes. It returns false if the server has crashed meanwhile.
+func (v *Server) outlastsPause() bool {
+	for run := v.RunID(); ; {
+		var left time.Duration
+		var isStopped bool
+		v.site.Locked(func() { left, isStopped = time.Until(v.PausedUntil), v.isStopped })
+		if hasCrashed := isStopped || v.RunID() != run; hasCrashed || left <= 0 {
+			return !hasCrashed
+		}
+		time.Sleep(min(left, 100*time.Millisecond))
+	}
 }
 
 var compiled sync.Map // of each script's body, as luascript.Script

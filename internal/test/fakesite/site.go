@@ -24,6 +24,7 @@ const (
 type Site struct {
 	Kind      Kind
 	Sentinels []*Server
+	Trace     func(addr, format string, args ...any) // logs each command, with a null if miniredis answers it; may be nil
 
 	Commands, Dials atomic.Int64 // of all clients so far
 	Connections     atomic.Int64 // that neither end has closed
@@ -43,6 +44,7 @@ type Site struct {
 
 	routes  map[string]*Server // where each address leads
 	sockets []*socket          // that are open or blocked
+	exiting map[string]bool    // the users whose logins fail
 	blocks  map[path]int       // how many calls of Block are in force
 }
 
@@ -51,7 +53,7 @@ type Shard struct{ Primary, Replica *Server }
 
 // New starts the servers, makes URLs lead to them, and stops them at the end of the test.
 func New(t testing.TB, k Kind, shards int) *Site {
-	s := &Site{t: t, Kind: k, routes: make(map[string]*Server), blocks: make(map[path]int)}
+	s := &Site{t: t, Kind: k, routes: make(map[string]*Server), blocks: make(map[path]int), exiting: make(map[string]bool)}
 	for range shards {
 		s.AddShard()
 	}

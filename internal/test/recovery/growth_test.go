@@ -39,3 +39,17 @@ func TestAKeyThatHasMovedToANewShardIsLostOnlyIfThatWasFlushed(t *testing.T) {
 		})
 	}
 }
+
+func TestALockOutlastsASilenceOfItsPrimaryWhileAShardJoins(t *testing.T) {
+	world.Run(t, 0, func(t *testing.T, w *world.World) {
+		s := newSite(w, fakesite.Cluster, 3)
+		l, _ := setUp{kind: fakesite.Cluster, byURL: true}.open(s)
+		k := w.Hold(l, fakesite.KeyIn(0, "job"), time.Hour)
+		s.move(fakesite.Ranges-1, s.AddShard(), 0)
+		thaw := s.Owners[0].Primary.Freeze()
+		time.Sleep(time.Minute)
+		thaw()
+		time.Sleep(settle)
+		require.NoError(t, k.Release(t.Context()))
+	})
+}

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"fmt"
 	"log/slog"
 	"testing"
 	"time"
@@ -85,5 +86,34 @@ func TestAHoldThatNobodyHasChosenOutlastsTheLagOfOtherSentinelsAfterAPause(t *te
 			require.Equal(t, want, seam.LeaseOf(k).MinHold())
 			time.Sleep(6 * time.Second)
 		}
+	})
+}
+
+// The former primary is back as a replica, and has not got the keys yet, while the Sentinels still name it.
+func TestAnEmptyReplicaDoesNotShowThatALockWasLost(t *testing.T) {
+	withSentinelURL(t, func(t *testing.T, s *site, l *redlock.Locker) {
+		k, sh := s.w.Hold(l, "held", time.Hour), s.Shards[0]
+		s.Replicate(sh)
+		s.Promote(sh)
+		sh.Replica.Crash()
+		s.Demote(sh, true)
+		sh.Replica.Boot(false)
+		time.Sleep(time.Second)
+		err := k.Release(t.Context())
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		require.NotErrorIs(t, err, redlock.ErrLost)
+	})
+}
+
+func TestAReplicaAmongThreeNodesGathersNoDebts(t *testing.T) {
+	world.Run(t, 0, func(t *testing.T, w *world.World) {
+		s := newSite(w, fakesite.Independent, 3)
+		s.Locked(func() { s.Shards[0].Primary.Role = fakesite.Replica })
+		l, _ := setUp{kind: fakesite.Independent, byURL: true}.open(s)
+		for i := range 100 {
+			require.NoError(t, w.Hold(l, fmt.Sprint("key", i), time.Hour).Release(t.Context()))
+			time.Sleep(10 * time.Millisecond)
+		}
+		require.Zero(t, l.Stats().Nodes[0].Debts)
 	})
 }

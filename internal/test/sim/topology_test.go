@@ -2,6 +2,7 @@ package sim
 
 import (
 	"maps"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -29,10 +30,11 @@ func (s *seeds) runTopology(t *testing.T, seed int, kind fakesite.Kind) *Result 
 	time.Sleep(time.Duration(stream(uint64(seed), "dawn").Int64N(int64(time.Hour))))
 	r := &Result{log: &eventLog{begin: time.Now()}}
 	report := topology.Report{
-		Log:     r.log.add,
-		Violate: func(rule, text string) { r.Violations = append(r.Violations, Violation{Rule(rule), text}) },
-		Count:   func(what string) { s.counts[what]++ },
-		Grant:   func() { r.Grants++ },
+		Log:         r.log.add,
+		Violate:     func(rule, text string) { r.Violations = append(r.Violations, Violation{Rule(rule), text}) },
+		Count:       func(what string) { s.counts[what]++ },
+		HasCommands: os.Getenv(envLog) != "",
+		Grant:       func() { r.Grants++ },
 	}
 	now := func() clock.Instant { return clock.At(time.Now(), 0) }
 	topology.Run(t, uint64(seed), kind, report, seam.WithChance(timedChance{}).(redlock.Option), seam.WithClocks(now, time.Now).(redlock.Option))

@@ -62,7 +62,7 @@
 //   - A command that the server turns away for its form (NOSCRIPT, or releases that it does not take together) is rewritten on
 //     the same connection, unless its call was dropped. Only then can later calls overtake it.
 //   - A connection ends when it turns out to lead to another run of the server.
-//   - A server that has said that it is a replica grants no acquire or renewal, and settles no release.
+//   - A server that has said that it is a replica grants no acquire or renewal.
 //   - Timeouts count by a [pulse.Pulse], which stands still while this process is stopped or busy, so that only the server's own
 //     silence takes a node down. Ages and pauses count in real time.
 //   - A [Debt] is sent until the server has confirmed it, or until the key has expired and no delayed command can set it again.

@@ -311,6 +311,7 @@ func (c *conn) noteRole(id *wire.Identity, greeting bool) {
 func (c *conn) vet(class Class, a Answer) Answer {
 	failed := a.Reply.Kind == wire.Failure
 	released := class == Release && !failed
+	mayGrant := class != Release && !failed
 	switch {
 	case class == Question:
 	case c.left != nil && !released:
@@ -322,7 +323,7 @@ func (c *conn) vet(class Class, a Answer) Answer {
 	case wire.FromReplica(a.Reply) && !c.node.leftReplica:
 		c.leaveReplica(a.Reply.Err())
 		return Answer{Err: Broken(a.Reply.Err()), Unsent: true}
-	case c.node.replica.Load() && !failed: // also for a release, because a replica that has just started lacks its primary's keys
+	case c.node.replica.Load() && mayGrant:
 		a.Reply = readOnly
 	}
 	return a

@@ -66,9 +66,11 @@ func (r *run) open(d dice, user string) *process {
 }
 
 func (p *process) close() {
-	if err := p.Close(); err != nil {
-		p.run.t.Errorf("%s: Close: %v", p.user, err)
-	}
+	p.run.site.WithoutLogins(p.user, func() {
+		if err := p.Close(); err != nil {
+			p.run.t.Errorf("%s: Close: %v", p.user, err)
+		}
+	})
 }
 
 // startActors starts the services and the jobs, which go on until ctx ends.

@@ -19,10 +19,12 @@ var SetUps = map[string]fakesite.Kind{"cluster": fakesite.Cluster, "sentinel": f
 
 // Report takes what a run finds. Its functions are called by one goroutine at a time.
 type Report struct {
-	Log     func(who, format string, args ...any)
-	Violate func(rule, text string)
-	Count   func(what string) // an event, an exception or a lost lock
-	Grant   func()
+	Log         func(who, format string, args ...any)
+	Violate     func(rule, text string)
+	Count       func(what string) // an event, an exception or a lost lock
+	HasCommands bool              // the log has every command
+
+	Grant func()
 }
 
 // run is one seed.
@@ -49,6 +51,9 @@ func Run(t testing.TB, seed uint64, kind fakesite.Kind, report Report, options .
 	r := &run{
 		t: t, site: fakesite.New(t, kind, shards[kind]), options: options, report: report, busy: make(map[any]bool),
 		ttl: pick(d, 4*time.Second, 8*time.Second, 15*time.Second), detection: d.between(time.Second, 3*time.Second),
+	}
+	if report.HasCommands {
+		r.site.Trace = r.log
 	}
 	r.check = &checker{run: r, arrivals: make(map[*fakesite.Server]time.Time)}
 	for i, slots := range d.Perm(fakesite.Ranges)[:3] {

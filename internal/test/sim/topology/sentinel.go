@@ -67,7 +67,6 @@ func (r *run) failOver(d dice) {
 	time.Sleep(demotionTime)
 	await(sh.Replica.IsRunning)
 	r.demote(sh, false)
-	sh.Replica.Cut()
 }
 
 // awaitFailover brings about the cause of a failover, and returns when the Sentinels have noticed it.
@@ -85,7 +84,6 @@ func (r *run) awaitFailover(d dice, former *fakesite.Server, how string) (comeBa
 func (r *run) promoteBySentinels(d dice, sh *fakesite.Shard, spreading *sync.WaitGroup) {
 	await(func() bool { return len(r.voters()) >= 2 && sh.Replica.IsRunning() })
 	r.promote(sh)
-	sh.Primary.Cut() // Sentinels disconnect the clients of a server that they reconfigure
 	r.site.Tell(pick(d, r.voters()...))
 	for _, v := range r.site.Sentinels {
 		lag := pick(d, d.between(time.Millisecond, helloPeriod), d.within(helloPeriod))

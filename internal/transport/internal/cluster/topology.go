@@ -217,8 +217,8 @@ func (t *topology) working(slot int) *member {
 // agreesWith reports whether a map names the same owners. It need not have all slots, but some.
 func (t *topology) agreesWith(slots []redis.ClusterSlot) bool {
 	for _, s := range slots {
-		for slot := s.Start; slot <= s.End; slot++ {
-			if p := t.primaries[t.owners[slot]]; p.addr != s.Nodes[0].Addr || p.isReplacedIn(s) {
+		for _, owner := range slices.Compact(slices.Clone(t.owners[s.Start : s.End+1])) {
+			if p := t.primaries[owner]; p.addr != s.Nodes[0].Addr || p.isReplacedIn(s) {
 				return false
 			}
 		}
