@@ -87,7 +87,12 @@ func (v *Server) Lag(d time.Duration) { v.site.Locked(func() { v.believe(d) }) }
 func (v *Server) isClusterDown() bool {
 	s := v.site
 	isDeposed := v.Role == Primary && s.shardOf(v) != nil && s.shardOf(v).Primary != v // so it hears of no failure either
-	return s.Kind == Cluster && (s.Failed > 0 && !isDeposed || v.IsParted || v.Role == Primary && time.Now().Before(v.rejoinsAt))
+	return s.Failed > 0 && !isDeposed || v.IsParted
+}
+
+// isRejoining needs site.mu.
+func (v *Server) isRejoining() bool {
+	return v.site.Kind == Cluster && v.Role == Primary && time.Now().Before(v.rejoinsAt)
 }
 
 // keysOf returns the keys of a command that a Locker sends.
@@ -127,7 +132,7 @@ func (v *Server) redirect(c *peers.Peer, args []string) string {
 		return "CLUSTERDOWN Hash slot not served"
 	case slices.ContainsFunc(keys, func(key string) bool { return wire.Slot(key) != slot }):
 		return "CROSSSLOT Keys in request don't hash to the same slot"
-	case v.isClusterDown():
+	case v.isClusterDown(), v.isRejoining():
 		return "CLUSTERDOWN The cluster is down"
 	case isExporting && missing == len(keys):
 		v.asks++

@@ -166,7 +166,16 @@ func (v *Server) IsRunning() (is bool) {
 }
 
 // Serves reports whether a user who has found the right server now gets a write through to it.
-func (v *Server) Serves(user string) bool {
+func (v *Server) Serves(user string) bool { return v.IsReachedBy(user) && !v.IsRejoining() }
+
+// IsRejoining reports whether the server is a Cluster's primary that refuses keys because it has just started.
+func (v *Server) IsRejoining() (is bool) {
+	v.site.Locked(func() { is = v.isRejoining() })
+	return is
+}
+
+// IsReachedBy is Serves, except that the server may be rejoining.
+func (v *Server) IsReachedBy(user string) bool {
 	s := v.site
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -92,12 +92,22 @@ func (r *run) startActors(ctx context.Context, d dice, acting *sync.WaitGroup) (
 	for _, user := range jobs {
 		d := d.split()
 		acting.Go(func() {
-			for clock.Sleep(ctx, d.within(8*time.Second)) {
+			for r.awaitJob(ctx, d) {
 				r.runJob(ctx, d, user)
 			}
 		})
 	}
 	return processes
+}
+
+// awaitJob returns false when ctx ends. Some jobs start just after a step of an event, when other Lockers may not know of it yet.
+func (r *run) awaitJob(ctx context.Context, d dice) bool {
+	select {
+	case <-time.After(d.within(12 * time.Second)):
+	case <-r.steps:
+	case <-ctx.Done():
+	}
+	return clock.Sleep(ctx, d.between(time.Millisecond, 3*time.Second))
 }
 
 func (r *run) runJob(ctx context.Context, d dice, user string) {
@@ -155,16 +165,20 @@ func (p *process) tryFreeKey(slots int) error {
 	return k.Release(ctx)
 }
 
-// reach returns how many of the servers that store key the process can use now, and how many there are.
-func (p *process) reach(key string) (reached, homes int) {
+// reach returns how many of the servers that store key the process reaches now, how many of those serve it, and how many there are.
+func (p *process) reach(key string) (reached, serving, homes int) {
 	s := p.run.site
 	all := s.HomesOf(key)
 	for _, v := range all {
-		if v.Serves(p.user) && (s.Kind != fakesite.SentinelSet || p.hasSentinelsFor(v)) {
-			reached++
+		if !v.IsReachedBy(p.user) || s.Kind == fakesite.SentinelSet && !p.hasSentinelsFor(v) {
+			continue
+		}
+		reached++
+		if !v.IsRejoining() {
+			serving++
 		}
 	}
-	return reached, len(all)
+	return reached, serving, len(all)
 }
 
 // hasSentinelsFor reports whether half of the URL's Sentinels name the primary. One that is alone in a URL must reach a peer too.

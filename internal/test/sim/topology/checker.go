@@ -2,7 +2,6 @@ package topology
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -15,10 +14,11 @@ import (
 
 // These are the rules, with the names that package sim has for them.
 const (
-	OneHolder     = "OneHolder"
-	ResultIsTrue  = "ResultIsTrue"
-	LocksLive     = "LocksLive"
-	FreeIsGranted = "FreeIsGranted"
+	OneHolder      = "OneHolder"
+	ResultIsTrue   = "ResultIsTrue"
+	FlushIsNoticed = "FlushIsNoticed"
+	LocksLive      = "LocksLive"
+	FreeIsGranted  = "FreeIsGranted"
 )
 
 // samplePeriod is how often the checker looks whether holders reach their servers.
@@ -39,6 +39,7 @@ type loss struct {
 	cause   cause
 	at      time.Time
 	servers []*fakesite.Server
+	isTaken bool // another token was there in place of the holder's
 }
 
 // hold is one grant of a key.
@@ -55,9 +56,12 @@ type hold struct {
 	result     error // of Do or Release
 	rivals     []*hold
 
-	losses   []loss      // after which its token was missing
-	away     []time.Time // the samples at which the holder lacked a quorum
-	impaired []time.Time // those at which it lacked any server of the key
+	isStray   bool        // its token was not on the primaries when it was granted
+	hits      []loss      // that have concerned a server of its key
+	losses    []loss      // those after which its token was missing
+	away      []time.Time // the samples at which the holder lacked a quorum
+	unreached []time.Time // those at which that was not just because a primary was rejoining
+	impaired  []time.Time // those at which it lacked any server of the key
 }
 
 func (h *hold) String() string {
@@ -89,7 +93,8 @@ func (c *checker) grant(p *process, k *redlock.Lock) *hold {
 		}
 	}
 	if !c.isStored(h) && len(c.losses) > 0 { // it was lost on its way, or a former primary has granted it
-		h.losses = append(h.losses, c.losses[len(c.losses)-1])
+		h.isStray = true
+		c.auditHold(h, c.losses[len(c.losses)-1])
 	}
 	c.holds = append(c.holds, h)
 	return h
@@ -132,14 +137,26 @@ func (c *checker) isStored(h *hold) bool {
 func (c *checker) audit(why cause, servers ...*fakesite.Server) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l := loss{why, time.Now(), servers}
+	l := loss{cause: why, at: time.Now(), servers: servers}
 	c.losses = append(c.losses, l)
 	for _, h := range c.holds {
-		isHit := slices.ContainsFunc(c.run.site.HomesOf(h.lock.Key()), func(v *fakesite.Server) bool { return slices.Contains(servers, v) })
-		if h.mayStillLose() && isHit && !c.isStored(h) {
-			h.losses = append(h.losses, l)
-			c.run.log("checker", "%s has lost its key by %s", h, why)
+		if h.mayStillLose() {
+			c.auditHold(h, l)
 		}
+	}
+}
+
+func (c *checker) auditHold(h *hold, l loss) {
+	key := h.lock.Key()
+	homes := c.run.site.HomesOf(key)
+	if !slices.ContainsFunc(homes, func(v *fakesite.Server) bool { return slices.Contains(l.servers, v) }) {
+		return
+	}
+	h.hits = append(h.hits, l)
+	if !c.isStored(h) {
+		l.isTaken = slices.ContainsFunc(homes, func(v *fakesite.Server) bool { return v.Value(key) != "" && v.Value(key) != h.token })
+		h.losses = append(h.losses, l)
+		c.run.log("checker", "%s has lost its key by %s", h, l.cause)
 	}
 }
 
@@ -154,46 +171,18 @@ func (c *checker) watch(ctx context.Context) {
 			if !h.mayStillLose() || h.hasLeft {
 				continue
 			}
-			reached, homes := h.process.reach(h.lock.Key())
-			if reached < homes {
+			reached, serving, homes := h.process.reach(h.lock.Key())
+			if 2*reached <= homes {
+				h.unreached = append(h.unreached, time.Now())
+			}
+			if serving < homes {
 				h.impaired = append(h.impaired, time.Now())
 			}
-			if 2*reached <= homes {
+			if 2*serving <= homes {
 				h.away = append(h.away, time.Now())
 			}
 		}
 		c.mu.Unlock()
-	}
-}
-
-// awayBeforeEnd returns for how long the holder has lacked a quorum in the last TTL of the hold.
-func (c *checker) awayBeforeEnd(h *hold) (away time.Duration) {
-	for _, at := range h.away {
-		if at.Before(h.ends) && h.ends.Sub(at) <= c.run.ttl {
-			away += samplePeriod
-		}
-	}
-	return away
-}
-
-// judge applies rules 1 to 3.
-func (c *checker) judge() {
-	for _, h := range c.holds {
-		for _, rival := range h.rivals {
-			if !c.isExcused(OneHolder, h, rival) {
-				c.run.violate(OneHolder, "%s has got the key %v before %s ended", rival, h.ends.Sub(rival.granted), h)
-			}
-			if h.result == nil && !h.hasLeft && !c.isExcused(ResultIsTrue, h, rival) {
-				c.run.violate(ResultIsTrue, "%s reports success, although %s has had the key", h, rival)
-			}
-		}
-		if !errors.Is(h.result, redlock.ErrLost) {
-			continue
-		}
-		c.run.count("lost locks")
-		if away := c.awayBeforeEnd(h); len(h.losses) == 0 && away < c.run.ttl*45/100 && !c.isExcused(LocksLive, h, nil) {
-			c.run.violate(LocksLive, "%s has kept its key, and lacked a quorum for only %v: %v", h, away, h.result)
-		}
 	}
 }
 

@@ -110,30 +110,34 @@ func (r *run) switchOver(d dice) {
 	r.replacePrimary(d, sh, func() { r.demote(sh, true) })
 }
 
-// move gives a range of slots to another shard. Each step waits until both primaries work.
-func (r *run) move(d dice, slots int, to *fakesite.Shard) {
+// move gives a range of slots to another shard. Each step waits until both primaries work, and the last for up to longest.
+func (r *run) move(d dice, slots int, to *fakesite.Shard, longest time.Duration) {
 	s := r.site
 	from := s.Owners[slots] // only the caller changes it
 	if from == to {
 		return
 	}
+	bothWork := func() bool {
+		var source, target *fakesite.Server
+		s.Locked(func() { source, target = from.Primary, to.Primary })
+		return !r.isClaimed(from) && !r.isClaimed(to) && source.Serves("") && target.Serves("")
+	}
 	step := func(do func()) {
-		await(func() bool {
-			var source, target *fakesite.Server
-			s.Locked(func() { source, target = from.Primary, to.Primary })
-			return !r.isClaimed(from) && !r.isClaimed(to) && source.Serves("") && target.Serves("")
-		})
+		for !bothWork() {
+			time.Sleep(d.within(3 * time.Second)) // the tool has failed, and its operator runs it again
+		}
 		do()
 	}
 	step(func() {
 		r.note("move of slots", "range %d from %s to %s", slots, from.Primary.Addr, to.Primary.Addr)
 		s.BeginMove(slots, to)
+		r.setFocus(to)
 	})
 	for range d.IntN(3) {
-		time.Sleep(d.between(time.Millisecond, 2*time.Second))
+		time.Sleep(d.between(time.Millisecond, time.Second))
 		step(func() { s.MoveKeys(slots, 1+d.IntN(3)) })
 	}
-	time.Sleep(d.between(time.Millisecond, time.Second))
+	time.Sleep(d.between(time.Millisecond, longest))
 	step(func() {
 		r.lagMaps(d)
 		s.EndMove(slots)
@@ -149,7 +153,7 @@ func (r *run) pickRange(d dice) int { return fakesite.RangeOf(pick(d, r.keys...)
 func (r *run) reshard(d dice) {
 	if r.claim(resharding) {
 		defer r.free(resharding)
-		r.move(d, r.pickRange(d), pick(d, r.site.Shards...))
+		r.move(d, r.pickRange(d), pick(d, r.site.Shards...), 10*time.Second)
 	}
 }
 
@@ -165,7 +169,7 @@ func (r *run) addShard(d dice) {
 	}
 	r.note("shard joins", "%s, up since %v", primary.Addr, time.Since(primary.Started()))
 	for range 1 + d.IntN(2) {
-		r.move(d, r.pickRange(d), added)
+		r.move(d, r.pickRange(d), added, 10*time.Second)
 		r.check.noteArrival(primary)
 	}
 }
@@ -184,7 +188,7 @@ func (r *run) removeShard(d dice) {
 	others := slices.DeleteFunc(slices.Clone(s.Shards), func(sh *fakesite.Shard) bool { return sh == leaving })
 	for slots, owner := range s.Owners {
 		if owner == leaving {
-			r.move(d, slots, pick(d, others...))
+			r.move(d, slots, pick(d, others...), time.Second)
 		}
 	}
 	await(func() bool { return r.claim(leaving) })

@@ -7,12 +7,14 @@
 //
 //  1. a key has one holder at a time ([OneHolder]);
 //  2. Do and Release report no success after a rival has had the key ([ResultIsTrue]);
-//  3. no lock is lost, unless its key was, or its shard was away for 45 % of the TTL ([LocksLive]);
+//  3. no lock is lost, unless its key was flushed or taken, or its shard was away for 45 % of the TTL ([LocksLive]);
 //  4. a TTL after the last event, each free key can be had, and Stats tells how many primaries are down ([FreeIsGranted]).
+//
+// A holder whose key is flushed is judged as if a rival had got it ([FlushIsNoticed]).
 //
 // The exceptions are those of the manual, and exceptions.go names the entry for each. Locks are plain or fenced. Readers, permits,
 // failover clients and clocks that drift are left to the other parts of the simulator.
 //
-// run.go has the course of a run, actors.go the processes, and checker.go the rules. events.go draws the events and has those of all
-// set-ups, and cluster.go and sentinel.go have the others.
+// run.go has the course of a run, actors.go the processes, checker.go what is seen, and rules.go the verdicts. events.go draws the
+// events and has those of all set-ups, and cluster.go and sentinel.go have the others.
 package topology

@@ -68,16 +68,28 @@ func await(isReady func() bool) {
 	}
 }
 
-// pickShard prefers the shards that have the keys of the run.
+// setFocus makes a shard the likeliest victim of the next event. It returns the former focus, which may be nil.
+func (r *run) setFocus(sh *fakesite.Shard) (former *fakesite.Shard) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	former, r.focus = r.focus, sh
+	return former
+}
+
+// pickShard prefers the shard of the latest event, and then those that have the keys of the run.
 func (r *run) pickShard(d dice) (sh *fakesite.Shard, primary, replica *fakesite.Server) {
-	s, key := r.site, pick(d, r.keys...)
+	s, key, focus := r.site, pick(d, r.keys...), r.setFocus(nil)
 	s.Locked(func() {
 		sh = pick(d, s.Shards...)
 		if s.Kind == fakesite.Cluster && !d.chance(4) {
 			sh = s.Owners[fakesite.RangeOf(key)]
 		}
+		if d.chance(2) && slices.Contains(s.Shards, focus) {
+			sh = focus
+		}
 		primary, replica = sh.Primary, sh.Replica
 	})
+	r.setFocus(sh)
 	return sh, primary, replica
 }
 

@@ -3,74 +3,130 @@ package topology
 import (
 	"slices"
 	"time"
+
+	"github.com/redlock-go/redlock/internal/test/fakesite"
 )
 
 // exception is a limit that the manual lists.
 type exception struct {
-	entry  string // its page and its first words
-	rules  []string
-	covers func(c *checker, h, rival *hold) bool // rival is nil for LocksLive
+	entry string // its page, its section and its words
+	rules []string
+
+	// covers reports whether the limit applies to a holder whose rival has got the key at an instant, or who has lost its lock then.
+	covers func(c *checker, h *hold, at time.Time) bool
 }
 
 var exceptions = []exception{
-	{"safety.md, Flushes: for some milliseconds", []string{OneHolder}, func(_ *checker, h, rival *hold) bool {
-		flush, ok := h.flushBefore(rival)
-		return ok && h.ends.Sub(flush.at) <= 100*time.Millisecond
-	}},
-	{"safety.md, Flushes: in an outage, as soon as the nodes answer again", []string{OneHolder, ResultIsTrue}, (*checker).missesFlushInOutage},
-	{"safety.md, Flushes: no holder is told after redlock acquire has exited", []string{OneHolder}, func(_ *checker, h, rival *hold) bool {
-		_, ok := h.flushBefore(rival)
-		return ok && h.hasLeft
-	}},
-	{"safety.md, Flushes: the key has moved to a Cluster's new shard", []string{OneHolder}, func(c *checker, h, rival *hold) bool {
-		flush, ok := h.flushBefore(rival)
-		return ok && c.arrivals[flush.servers[0]].After(h.granted) && h.ends.Sub(flush.at) <= 30*time.Second
-	}},
-	{"safety.md, Held locks: a holder that needs over 2 s gets ErrLost", []string{LocksLive}, (*checker).missesRestore},
+	{"safety.md, Flushes: for some milliseconds", []string{OneHolder}, (*checker).isToldOfFlushAtOnce},
+	{"safety.md, Flushes: no holder is told after redlock acquire has exited", []string{OneHolder}, (*checker).hasLeftBeforeFlush},
+	{"safety.md, Flushes: as soon as the nodes answer again", []string{OneHolder, ResultIsTrue}, (*checker).isToldOfFlushAfterOutage},
+	{"safety.md, Flushes: a restart or failover comes first", []string{OneHolder, ResultIsTrue}, (*checker).isFlushHidden},
+	{"safety.md, Flushes: the key has moved to a Cluster's new shard", []string{OneHolder}, (*checker).isFlushOfNewShard},
+	{"safety.md, Held locks: a restore within 0.9 s saves the lock", []string{LocksLive}, (*checker).missesRestart},
+	{"limits.md, Failovers: the successor does not answer at once", []string{LocksLive}, (*checker).missesSuccessor},
+	{"limits.md, Cluster: its primary is silent while another changes", []string{LocksLive}, (*checker).isSilentInAChange},
 }
 
-// isExcused reports whether an exception covers what h and its rival have done against a rule, and counts that exception.
-func (c *checker) isExcused(rule string, h, rival *hold) bool {
+// exceptionFor returns the first exception that covers a holder, or nil.
+func (c *checker) exceptionFor(rule string, h *hold, at time.Time) *exception {
 	for _, e := range exceptions {
-		if slices.Contains(e.rules, rule) && e.covers(c, h, rival) {
-			c.run.log("checker", "%s of %s is excused by %s", rule, h, e.entry)
-			c.run.count("exception to " + rule + ": " + e.entry)
-			return true
+		if slices.Contains(e.rules, rule) && e.covers(c, h, at) {
+			return &e
 		}
 	}
-	return false
+	return nil
 }
 
-// flushBefore returns the latest flush that has taken the key of h before the rival got it.
-func (h *hold) flushBefore(rival *hold) (flush loss, ok bool) {
+func (c *checker) isListed(rule string, h *hold, at time.Time) bool {
+	return c.exceptionFor(rule, h, at) != nil
+}
+
+// isExcused is isListed, and counts the exception.
+func (c *checker) isExcused(rule string, h *hold, at time.Time) bool {
+	e := c.exceptionFor(rule, h, at)
+	if e != nil {
+		c.run.log("checker", "%s of %s is excused by %s", rule, h, e.entry)
+		c.run.count("exception to " + rule + ": " + e.entry)
+	}
+	return e != nil
+}
+
+// flushBefore returns the first flush that has taken the key of h before an instant.
+func (h *hold) flushBefore(at time.Time) (flush loss, ok bool) {
 	for _, l := range h.losses {
-		if l.cause == flushed && l.at.Before(rival.granted) {
-			flush, ok = l, true
+		if l.cause == flushed && l.at.Before(at) {
+			return l, true
 		}
 	}
-	return flush, ok
+	return flush, false
 }
 
-// missesFlushInOutage reports whether the holder could at no time since the flush have connected and looked for its key.
-func (*checker) missesFlushInOutage(h, rival *hold) bool {
-	const reconnectAndLook = 1500 * time.Millisecond
-	flush, ok := h.flushBefore(rival)
-	latest, limit := flush.at, 100*time.Millisecond
+const (
+	timeToStop       = 100 * time.Millisecond  // that rivals give a holder after a flush
+	reconnectAndLook = 1500 * time.Millisecond // after an outage
+)
+
+// toldBy returns when the holder could first have looked for its key after a flush.
+func (h *hold) toldBy(flush loss) (by time.Time, wasOutage bool) {
+	by = flush.at.Add(timeToStop)
 	for _, at := range h.impaired {
-		if at.After(flush.at.Add(-reconnectAndLook)) && at.Sub(latest) <= limit {
-			latest, limit = at, reconnectAndLook
+		if until := at.Add(reconnectAndLook); at.Before(by) && until.After(flush.at) {
+			by, wasOutage = until.Add(timeToStop), true
 		}
 	}
-	return ok && limit == reconnectAndLook && h.ends.Sub(latest) <= limit
+	return by, wasOutage
 }
 
-// missesRestore reports whether a primary has restarted, failed over or left, and the holder could then not ask for its key in time.
-// In a Cluster that can be another primary, if the holder's own is silent (limits.md, Cluster).
-func (c *checker) missesRestore(h, _ *hold) bool {
-	const safeTime = 900 * time.Millisecond
-	return slices.ContainsFunc(c.losses, func(l loss) bool {
-		end := l.at.Add(3 * time.Second) // a Cluster's primary refuses keys for the first 2 s
-		away := slices.DeleteFunc(slices.Clone(h.away), func(at time.Time) bool { return at.Before(l.at) || at.After(end) })
-		return l.cause != flushed && l.at.After(h.granted) && l.at.Before(h.ends) && time.Duration(len(away))*samplePeriod >= safeTime
+func (*checker) isToldOfFlushAtOnce(h *hold, at time.Time) bool {
+	flush, ok := h.flushBefore(at)
+	return ok && h.ends.Sub(flush.at) <= timeToStop
+}
+
+func (*checker) hasLeftBeforeFlush(h *hold, at time.Time) bool {
+	_, ok := h.flushBefore(at)
+	return ok && h.hasLeft
+}
+
+func (*checker) isToldOfFlushAfterOutage(h *hold, at time.Time) bool {
+	flush, ok := h.flushBefore(at)
+	by, wasOutage := h.toldBy(flush)
+	return ok && wasOutage && h.ends.Before(by)
+}
+
+// isFlushHidden reports whether the key's server has restarted or failed over before the holder could look. The holder then restores
+// its key, or finds it on a replica that has missed the flush.
+func (*checker) isFlushHidden(h *hold, at time.Time) bool {
+	flush, ok := h.flushBefore(at)
+	by, _ := h.toldBy(flush)
+	return ok && slices.ContainsFunc(h.hits, func(l loss) bool { return l.cause != flushed && l.at.Before(by) && flush.at.Sub(l.at) < guardGrace })
+}
+
+const guardGrace = 4 * time.Second // a restore may come that long after a start: 2 s, after a Cluster's primary has rejoined
+
+func (c *checker) isFlushOfNewShard(h *hold, at time.Time) bool {
+	flush, ok := h.flushBefore(at)
+	return ok && c.arrivals[flush.servers[0]].After(h.granted) && h.ends.Sub(flush.at) <= 30*time.Second
+}
+
+// missesRestart reports whether the key's server has restarted, and the holder has then been unable to restore the key in time.
+func (*checker) missesRestart(h *hold, at time.Time) bool {
+	const safeTime = 900*time.Millisecond - samplePeriod
+	return slices.ContainsFunc(h.hits, func(l loss) bool {
+		return l.cause == restarted && timeIn(h.unreached, l.at, l.at.Add(guardGrace)) >= safeTime && l.at.Before(at)
 	})
+}
+
+// missesSuccessor reports whether the key's server has failed over, and its successor has not answered the holder at once.
+func (*checker) missesSuccessor(h *hold, at time.Time) bool {
+	return slices.ContainsFunc(h.hits, func(l loss) bool {
+		return l.cause == failedOver && timeIn(h.away, l.at, l.at.Add(2*time.Second)) > 0 && l.at.Before(at)
+	})
+}
+
+// isSilentInAChange reports whether the holder's primary was away when the lock ended, and the holder may just have learned that a
+// primary has restarted, failed over or left. It looks for such changes every 30 s.
+func (c *checker) isSilentInAChange(h *hold, at time.Time) bool {
+	isRecentChange := func(l loss) bool { return l.cause != flushed && l.at.Before(at) && at.Sub(l.at) < 33*time.Second }
+	return c.run.site.Kind == fakesite.Cluster && timeIn(h.unreached, at.Add(-2*time.Second), at) > 0 &&
+		slices.ContainsFunc(c.losses, isRecentChange)
 }

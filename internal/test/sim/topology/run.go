@@ -39,9 +39,12 @@ type run struct {
 	// detection is the cluster-node-timeout, or the Sentinels' down-after-milliseconds.
 	detection time.Duration
 
+	steps chan struct{} // wakes a job after a step of an event
+
 	mu     sync.Mutex // guards report and the fields below
 	report Report
-	busy   map[any]bool // the shards, Sentinels and tasks that an event has claimed
+	focus  *fakesite.Shard // that the latest event has hit; may be nil
+	busy   map[any]bool    // the shards, Sentinels and tasks that an event has claimed
 }
 
 // Run plays a seed. Call it in a bubble of testing/synctest. All Lockers get the options.
@@ -50,7 +53,8 @@ func Run(t testing.TB, seed uint64, kind fakesite.Kind, report Report, options .
 	shards := map[fakesite.Kind]int{fakesite.Cluster: pick(d, 1, 2, 3, 3, 3), fakesite.SentinelSet: 1, fakesite.Independent: pick(d, 1, 3)}
 	r := &run{
 		t: t, site: fakesite.New(t, kind, shards[kind]), options: options, report: report, busy: make(map[any]bool),
-		ttl: pick(d, 4*time.Second, 8*time.Second, 15*time.Second), detection: d.between(time.Second, 3*time.Second),
+		steps: make(chan struct{}),
+		ttl:   pick(d, 4*time.Second, 8*time.Second, 15*time.Second), detection: d.between(time.Second, 3*time.Second),
 	}
 	if report.HasCommands {
 		r.site.Trace = r.log
@@ -152,6 +156,12 @@ func (r *run) log(who, format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.report.Log(who, format, args...)
+	if who == "events" {
+		select {
+		case r.steps <- struct{}{}:
+		default:
+		}
+	}
 }
 
 func (r *run) count(what string) {
