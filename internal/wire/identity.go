@@ -56,9 +56,10 @@ type Identity struct {
 
 // Change says how a Cluster's primaries differ from those of its former run.
 type Change struct {
-	Text       string        // for people, as in "10.0.0.1:7000 has restarted"
-	IsReplaced bool          // a primary has failed over, joined or left, so no uptime dates the change
-	After      clock.Instant // no key was lost before then
+	Text           string        // for people, as in "10.0.0.1:7000 has restarted"
+	IsReplaced     bool          // a primary has failed over, joined or left, so no uptime dates the change
+	OnlyMovesSlots bool          // shards have joined or left, and no primary has restarted or failed over
+	After          clock.Instant // no key was lost before then
 }
 
 // ServerMode is the kind of a server.

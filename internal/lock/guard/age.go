@@ -86,8 +86,8 @@ func (n *Identity) RunID() string { return n.runID }
 // HasChanged reports whether the node has restarted or may have failed over, as opposed to being new.
 func (n *Identity) HasChanged() bool { return n.Runs > 1 || n.promoted != (clock.Instant{}) }
 
-// HasOnlyGrownSince reports whether the node is a Cluster that has at most gained shards since that run, which loses no key.
-func (n *Identity) HasOnlyGrownSince(run int32) bool { return run >= n.base }
+// HasOnlyMovedSlotsSince reports whether, since that run of a Cluster, shards have at most joined or left, which loses no key.
+func (n *Identity) HasOnlyMovedSlotsSince(run int32) bool { return run >= n.base }
 
 // told returns the identity after a reply to INFO that was asked for at sent. The former run is
 // known to have lived at heard.
@@ -97,7 +97,7 @@ func (n Identity) told(s wire.Identity, heard, sent, now clock.Instant) Identity
 	}
 	if s.RunID != "" && s.RunID != n.runID {
 		hasGrown, base := wire.KeepsPrimaries(n.runID, s.RunID), n.base
-		if !hasGrown || s.Mode != wire.ClusterMode { // if a client spreads keys over plain servers, none moves to the new server
+		if !s.Change.OnlyMovesSlots || s.Mode != wire.ClusterMode { // if a client spreads keys over plain servers, none moves to the new server
 			base = n.Runs + 1
 		}
 		n = Identity{Runs: n.Runs + 1, twin: n.twin, former: n.allCodes(), runID: s.RunID, loading: s.Loading, early: s.Early, met: now}

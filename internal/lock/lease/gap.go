@@ -23,8 +23,8 @@ import (
 //     If the new primary refuses writes, they also end if the crashed one was back just before it.
 //   - A Cluster begins a new run when any of its primaries changes. If the lease's slot is known to have kept the
 //     token ([guard.Guard.HasKept]), there is nothing to restore, and no gap.
-//   - A shard that joins a Cluster loses no key. So nothing is restored, which would hide that the key has moved there
-//     and been flushed before this Locker had connected. The lease checks its token instead, as after a flush (flush.go).
+//   - A shard that joins or leaves a Cluster loses no key. So nothing is restored, which would hide that the key has moved
+//     and been flushed before this Locker knew where it was. The lease checks its token instead, as after a flush (flush.go).
 //
 // A lease with gaps on a quorum is lost. Ending the lease cannot take back a grant to another client, but it tells
 // the holder. A renewal that comes before the restore starts the restore, and does not treat the missing key as a
@@ -80,7 +80,7 @@ func (l *Lease) restorationOn(i int) restoration {
 func (l *Lease) noteIntact(i int) bool {
 	g, p, now := l.nodes.Guard, &l.on[i], l.nodes.Now()
 	id := g.Identity(i) // read first, so that a restart after the call of HasKept is not recorded as harmless
-	if l.nodes.Node(i).IsCluster() && id.HasOnlyGrownSince(p.run) {
+	if l.nodes.Node(i).IsCluster() && id.HasOnlyMovedSlotsSince(p.run) {
 		p.run = id.Runs
 		return true
 	}

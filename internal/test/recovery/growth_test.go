@@ -40,6 +40,26 @@ func TestAKeyThatHasMovedToANewShardIsLostOnlyIfThatWasFlushed(t *testing.T) {
 	}
 }
 
+func TestAShardThatLeavesHidesNoFlushOfTheShardThatReplacesIt(t *testing.T) {
+	for _, want := range []error{nil, redlock.ErrLost} {
+		world.Run(t, 0, func(t *testing.T, w *world.World) {
+			s := newSite(w, fakesite.Cluster, 3)
+			l, _ := setUp{kind: fakesite.Cluster, byURL: true}.open(s)
+			k := w.Hold(l, fakesite.KeyIn(0, "job"), time.Hour)
+			leaving, added := s.Owners[0], s.AddShard()
+			for r := range fakesite.Ranges / 3 {
+				s.move(r, added, 0)
+			}
+			s.Remove(leaving)
+			if want != nil {
+				added.Primary.Flush()
+			}
+			time.Sleep(30*time.Second + settle) // until the next discovery
+			require.ErrorIs(t, k.Release(t.Context()), want)
+		})
+	}
+}
+
 func TestALockOutlastsASilenceOfItsPrimaryWhileAShardJoins(t *testing.T) {
 	world.Run(t, 0, func(t *testing.T, w *world.World) {
 		s := newSite(w, fakesite.Cluster, 3)

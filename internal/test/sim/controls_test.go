@@ -24,7 +24,7 @@ type control struct {
 
 var controls = slices.Concat(
 	basicControls, episodeControls, permitControls, recipeControls, crowdControls, readerControls, refusedWritesControls,
-	hookControls, declarationControls, failoverControls, flushControls,
+	hookControls, declarationControls, failoverControls, flushControls, topologyControls,
 )
 
 var basicControls = []control{

@@ -89,6 +89,12 @@ func (r *run) startActors(ctx context.Context, d dice, acting *sync.WaitGroup) (
 			})
 		}
 	}
+	for slots := range fakesite.Ranges {
+		if slots < 2 || r.site.Kind == fakesite.Cluster {
+			p := pick(d, processes...)
+			acting.Go(func() { p.reside(ctx, fakesite.KeyIn(slots, "resident")) })
+		}
+	}
 	for _, user := range jobs {
 		d := d.split()
 		acting.Go(func() {
@@ -102,11 +108,7 @@ func (r *run) startActors(ctx context.Context, d dice, acting *sync.WaitGroup) (
 
 // awaitJob returns false when ctx ends. Some jobs start just after a step of an event, when other Lockers may not know of it yet.
 func (r *run) awaitJob(ctx context.Context, d dice) bool {
-	select {
-	case <-time.After(d.within(12 * time.Second)):
-	case <-r.steps:
-	case <-ctx.Done():
-	}
+	r.awaitStep(ctx, d.within(12*time.Second))
 	return clock.Sleep(ctx, d.between(time.Millisecond, 3*time.Second))
 }
 
@@ -117,7 +119,7 @@ func (r *run) runJob(ctx context.Context, d dice, user string) {
 	if d.chance(2) {
 		p.work(ctx, d, key)
 	} else if k, err := p.Acquire(ctx, key, r.ttl, redlock.Wait(time.Second)); err == nil {
-		r.check.leave(r.check.grant(p, k))
+		r.check.leave(r.check.grant(p, k, r.ttl))
 		k.Detach()
 	}
 }
@@ -127,7 +129,7 @@ func (p *process) work(ctx context.Context, d dice, key string) {
 	r, lasts := p.run, d.between(100*time.Millisecond, 3*p.run.ttl)
 	var h *hold
 	keep := func(_ context.Context, k *redlock.Lock) error {
-		h = r.check.grant(p, k)
+		h = r.check.grant(p, k, r.ttl)
 		select {
 		case <-k.Done():
 		case <-ctx.Done():
@@ -150,6 +152,22 @@ func (p *process) work(ctx context.Context, d dice, key string) {
 	}
 	if h != nil {
 		r.check.finish(h, err)
+	}
+}
+
+// reside holds a key for the whole run, with so long a TTL that no renewal makes up for a missed flush or restart.
+func (p *process) reside(ctx context.Context, key string) {
+	const ttl = 5 * time.Minute
+	c := p.run.check
+	var h *hold
+	err := p.TryDo(ctx, key, ttl, func(ctx context.Context, k *redlock.Lock) error {
+		h = c.grant(p, k, ttl)
+		<-ctx.Done()
+		c.end(h)
+		return nil
+	})
+	if h != nil {
+		c.finish(h, err)
 	}
 }
 

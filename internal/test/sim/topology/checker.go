@@ -31,7 +31,6 @@ const (
 	flushed    cause = "a flush"
 	restarted  cause = "a restart"
 	failedOver cause = "a failover"
-	removed    cause = "the removal of a shard"
 )
 
 // loss is an event that has taken keys from servers.
@@ -48,6 +47,7 @@ type hold struct {
 	lock    *redlock.Lock
 	number  int
 	token   string
+	ttl     time.Duration
 	granted time.Time
 	ends    time.Time // zero while its holder works
 
@@ -78,13 +78,13 @@ type checker struct {
 	mu       sync.Mutex
 	holds    []*hold
 	losses   []loss
-	arrivals map[*fakesite.Server]time.Time // when the primary of a new shard last got a key of the run
+	arrivals map[*fakesite.Server]time.Time // when the primary of a new shard got its first slots
 }
 
-func (c *checker) grant(p *process, k *redlock.Lock) *hold {
+func (c *checker) grant(p *process, k *redlock.Lock, ttl time.Duration) *hold {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	h := &hold{process: p, lock: k, number: len(c.holds), token: k.Token(), granted: time.Now()}
+	h := &hold{process: p, lock: k, number: len(c.holds), token: k.Token(), ttl: ttl, granted: time.Now()}
 	c.run.log(p.user, "gets %s as #%d", k.Key(), h.number)
 	c.run.report.Grant()
 	for _, other := range c.holds {
@@ -189,5 +189,7 @@ func (c *checker) watch(ctx context.Context) {
 func (c *checker) noteArrival(at *fakesite.Server) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.arrivals[at] = time.Now()
+	if c.arrivals[at].IsZero() {
+		c.arrivals[at] = time.Now()
+	}
 }

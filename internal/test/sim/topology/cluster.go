@@ -36,7 +36,7 @@ func (r *run) losePrimary(d dice) {
 	comeBack := r.takeDown(d, former, how)
 	time.Sleep(r.detection)
 	s.Locked(func() { s.Failed, former.IsParted = s.Failed+1, how == "partition" })
-	r.log("events", "the Cluster is down")
+	r.step("the Cluster is down")
 	time.Sleep(d.between(500*time.Millisecond, 4*time.Second))
 	await(next.IsRunning)
 	r.lagMaps(d)
@@ -141,10 +141,7 @@ func (r *run) move(d dice, slots int, to *fakesite.Shard, longest time.Duration)
 	step(func() {
 		r.lagMaps(d)
 		s.EndMove(slots)
-		if !slices.Contains(s.Owners[:], from) {
-			r.check.audit(removed, from.Primary)
-		}
-		r.log("events", "range %d has moved", slots)
+		r.step("range %d has moved", slots)
 	})
 }
 

@@ -1,13 +1,15 @@
 // Package topology is the part of the simulator in which a node is a Cluster or a Sentinel set (package fakesite). A third set-up
 // has one or three plain servers, so that flushes with their notices meet other faults there too.
 //
-// A run draws its size and its events from the seed. Most events begin within 3 s of the one before, and each takes its own course,
+// A run draws its size and its events from the seed. Most events begin within 3 s of a step of another, and each takes its own course,
 // so they overlap. Meanwhile three running processes and a series of short jobs compete for three keys. Some jobs exit with their
-// lock, as redlock acquire does, so that nobody restores it. The checker demands that:
+// lock, as redlock acquire does, so that nobody restores it. The processes also hold one lock in each range of slots throughout.
+// The checker demands that:
 //
 //  1. a key has one holder at a time ([OneHolder]);
 //  2. Do and Release report no success after a rival has had the key ([ResultIsTrue]);
-//  3. no lock is lost, unless its key was flushed or taken, or its shard was away for 45 % of the TTL ([LocksLive]);
+//  3. no lock is lost, unless its key was, or its shard was away for 45 % of the TTL. A key that a restart has freed must be
+//     restored ([LocksLive]);
 //  4. a TTL after the last event, each free key can be had, and Stats tells how many primaries are down ([FreeIsGranted]).
 //
 // A holder whose key is flushed is judged as if a rival had got it ([FlushIsNoticed]).

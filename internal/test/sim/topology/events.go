@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
@@ -27,10 +28,14 @@ var events = map[fakesite.Kind][]event{
 // playEvents returns when all have ended.
 func (r *run) playEvents(d dice) {
 	var playing sync.WaitGroup
-	for range 2 + d.IntN(5) {
+	for range 3 + d.IntN(6) {
 		next, own := pick(d, events[r.site.Kind]...), d.split()
 		playing.Go(func() { next(r, own) })
-		time.Sleep(pick(d, d.between(time.Millisecond, 3*time.Second), d.within(3*time.Second), d.within(3*time.Second), d.within(2*r.ttl)))
+		time.Sleep(time.Microsecond) // until its first step is over
+		if d.chance(2) {
+			r.awaitStep(context.Background(), 3*time.Second)
+		}
+		time.Sleep(pick(d, d.between(time.Millisecond, 3*time.Second), d.within(2*time.Second), d.within(2*time.Second), d.within(2*r.ttl)))
 	}
 	playing.Wait()
 }
@@ -38,7 +43,7 @@ func (r *run) playEvents(d dice) {
 // note logs and counts an event.
 func (r *run) note(name, format string, args ...any) {
 	r.count("event: " + name)
-	r.log("events", name+": "+format, args...)
+	r.step(name+": "+format, args...)
 }
 
 // claim reports whether no other event has claimed the thing. If so, the caller must free it.
@@ -101,20 +106,20 @@ func (r *run) pickServer(d dice) *fakesite.Server {
 
 // boot starts a server that has crashed.
 func (r *run) boot(v *fakesite.Server, keepsKeys bool) {
-	r.log("events", "%s starts (with its keys: %t)", v.Addr, keepsKeys)
+	r.step("%s starts (with its keys: %t)", v.Addr, keepsKeys)
 	v.Boot(keepsKeys)
 	r.check.audit(restarted, v)
 }
 
 // promote makes the replica the primary.
 func (r *run) promote(sh *fakesite.Shard) {
-	r.log("events", "%s is promoted", sh.Replica.Addr)
+	r.step("%s is promoted", sh.Replica.Addr)
 	r.site.Promote(sh)
 	r.check.audit(failedOver, sh.Primary)
 }
 
 func (r *run) demote(sh *fakesite.Shard, isLossless bool) {
-	r.log("events", "%s becomes a replica", sh.Replica.Addr)
+	r.step("%s becomes a replica", sh.Replica.Addr)
 	r.site.Demote(sh, isLossless)
 }
 

@@ -105,7 +105,12 @@ const guardGrace = 4 * time.Second // a restore may come that long after a start
 
 func (c *checker) isFlushOfNewShard(h *hold, at time.Time) bool {
 	flush, ok := h.flushBefore(at)
-	return ok && c.arrivals[flush.servers[0]].After(h.granted) && h.ends.Sub(flush.at) <= 30*time.Second
+	return ok && c.isOfNewShard(h, flush) && h.ends.Sub(flush.at) <= 30*time.Second
+}
+
+// isOfNewShard reports whether a loss has hit a shard that got its first slots during the hold.
+func (c *checker) isOfNewShard(h *hold, l loss) bool {
+	return c.arrivals[l.servers[0]].After(h.granted)
 }
 
 // missesRestart reports whether the key's server has restarted, and the holder has then been unable to restore the key in time.
@@ -124,7 +129,7 @@ func (*checker) missesSuccessor(h *hold, at time.Time) bool {
 }
 
 // isSilentInAChange reports whether the holder's primary was away when the lock ended, and the holder may just have learned that a
-// primary has restarted, failed over or left. It looks for such changes every 30 s.
+// primary has restarted or failed over. It looks for such changes every 30 s.
 func (c *checker) isSilentInAChange(h *hold, at time.Time) bool {
 	isRecentChange := func(l loss) bool { return l.cause != flushed && l.at.Before(at) && at.Sub(l.at) < 33*time.Second }
 	return c.run.site.Kind == fakesite.Cluster && timeIn(h.unreached, at.Add(-2*time.Second), at) > 0 &&

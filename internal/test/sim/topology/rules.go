@@ -40,12 +40,15 @@ func (c *checker) judgeFlush(h *hold) {
 	}
 }
 
-// judgeLoss applies rule 3. A key that a restart or a failover has merely freed is no reason for a loss, because holders restore it.
+// judgeLoss applies rule 3. A key that a restart has merely freed is no reason for a loss, because holders restore it, unless they
+// do not know its shard yet.
 func (c *checker) judgeLoss(h *hold) {
 	c.run.count("lost locks")
-	isGone := h.isStray || slices.ContainsFunc(h.losses, func(l loss) bool { return l.cause == flushed || l.isTaken })
-	away := timeIn(h.away, h.ends.Add(-c.run.ttl), h.ends)
-	if !isGone && away < c.run.ttl*45/100 && !c.isExcused(LocksLive, h, h.ends) {
+	isGone := h.isStray || slices.ContainsFunc(h.losses, func(l loss) bool {
+		return l.cause != restarted || l.isTaken || c.isOfNewShard(h, l)
+	})
+	away := timeIn(h.away, h.ends.Add(-h.ttl), h.ends)
+	if !isGone && away < h.ttl*45/100 && !c.isExcused(LocksLive, h, h.ends) {
 		c.run.violate(LocksLive, "%s could have kept its key, and lacked a quorum for only %v: %v", h, away, h.result)
 	}
 }

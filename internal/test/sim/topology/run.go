@@ -39,12 +39,11 @@ type run struct {
 	// detection is the cluster-node-timeout, or the Sentinels' down-after-milliseconds.
 	detection time.Duration
 
-	steps chan struct{} // wakes a job after a step of an event
-
-	mu     sync.Mutex // guards report and the fields below
-	report Report
-	focus  *fakesite.Shard // that the latest event has hit; may be nil
-	busy   map[any]bool    // the shards, Sentinels and tasks that an event has claimed
+	mu      sync.Mutex // guards report and the fields below
+	report  Report
+	stepped chan struct{}   // is closed and replaced at each step of an event
+	focus   *fakesite.Shard // that the latest event has hit; may be nil
+	busy    map[any]bool    // the shards, Sentinels and tasks that an event has claimed
 }
 
 // Run plays a seed. Call it in a bubble of testing/synctest. All Lockers get the options.
@@ -53,8 +52,8 @@ func Run(t testing.TB, seed uint64, kind fakesite.Kind, report Report, options .
 	shards := map[fakesite.Kind]int{fakesite.Cluster: pick(d, 1, 2, 3, 3, 3), fakesite.SentinelSet: 1, fakesite.Independent: pick(d, 1, 3)}
 	r := &run{
 		t: t, site: fakesite.New(t, kind, shards[kind]), options: options, report: report, busy: make(map[any]bool),
-		steps: make(chan struct{}),
-		ttl:   pick(d, 4*time.Second, 8*time.Second, 15*time.Second), detection: d.between(time.Second, 3*time.Second),
+		stepped: make(chan struct{}),
+		ttl:     pick(d, 4*time.Second, 8*time.Second, 15*time.Second), detection: d.between(time.Second, 3*time.Second),
 	}
 	if report.HasCommands {
 		r.site.Trace = r.log
@@ -156,11 +155,26 @@ func (r *run) log(who, format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.report.Log(who, format, args...)
-	if who == "events" {
-		select {
-		case r.steps <- struct{}{}:
-		default:
-		}
+}
+
+// step logs a step of an event, and wakes those who wait for one.
+func (r *run) step(format string, args ...any) {
+	r.log("events", format, args...)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	close(r.stepped)
+	r.stepped = make(chan struct{})
+}
+
+// awaitStep waits for at most limit, or until ctx ends. Most faults show only in the seconds after a step, such as a promotion.
+func (r *run) awaitStep(ctx context.Context, limit time.Duration) {
+	r.mu.Lock()
+	stepped := r.stepped
+	r.mu.Unlock()
+	select {
+	case <-stepped:
+	case <-time.After(limit):
+	case <-ctx.Done():
 	}
 }
 

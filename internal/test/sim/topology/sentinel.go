@@ -91,7 +91,7 @@ func (r *run) promoteBySentinels(d dice, sh *fakesite.Shard, spreading *sync.Wai
 			await(func() bool { return slices.Contains(r.voters(), v) })
 			time.Sleep(lag)
 			r.site.Tell(v)
-			r.log("events", "Sentinel %s knows of it", v.Addr)
+			r.step("Sentinel %s knows of it", v.Addr)
 		})
 	}
 }
@@ -117,13 +117,13 @@ func (r *run) partition(d dice, primary *fakesite.Server) (heal func()) {
 	}
 	delay := pick(d, 0, d.within(r.detection), r.detection-d.within(100*time.Millisecond))
 	time.Sleep(delay)
-	r.log("events", "%v are on the small side, with Sentinel %s", stranded, beside.Addr)
+	r.step("%v are on the small side, with Sentinel %s", stranded, beside.Addr)
 	for _, user := range stranded {
 		unblocks = append(unblocks, s.Block(user, slices.DeleteFunc(slices.Clone(s.Servers), isSmall)...))
 	}
 	time.Sleep(r.detection - delay)
 	return func() {
-		r.log("events", "the partition ends")
+		r.step("the partition ends")
 		s.Locked(func() { beside.PartedSince = time.Time{} })
 		for _, unblock := range unblocks {
 			unblock()

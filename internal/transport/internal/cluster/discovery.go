@@ -122,8 +122,8 @@ func (c *Cluster) publish(t, former *topology, q *topologyQuery) {
 		}
 	}
 	isOwner := func(m *member) bool { return m.isOwner.Load() }
-	if former != nil && wire.KeepsPrimaries(former.run, t.run) && !c.Trusted && slices.ContainsFunc(changed, isOwner) {
-		c.Hooks.Flushed(false) // a primary is new or has a new address, and may have been flushed while no socket of ours led to it
+	if !c.Trusted && (isNewRun && t.change.OnlyMovesSlots || !isNewRun && slices.ContainsFunc(changed, isOwner)) {
+		c.Hooks.Flushed(false) // keys may have been flushed on a primary that is new or has a new address, before we had connected
 	}
 }
 

@@ -1,0 +1,71 @@
+package sim
+
+const clusterDir = "internal/transport/internal/cluster/"
+
+// topologyControls are found by the random events of package topology.
+var topologyControls = []control{
+	{name: "a member never dials again", rule: FreeIsGranted, episode: "cluster", mutations: []mutation{{
+		clusterDir + "redial.go",
+		"n.Redial()",
+		"",
+	}}},
+	{name: "a reading before the restore counts", rule: LocksLive, episode: "cluster", mutations: []mutation{{
+		"internal/lock/lease/flush.go",
+		"isMissing && l.mayPrecedeRestore(i, asked):",
+		"isMissing && l.forgot(i):",
+	}}},
+	{name: "a flush just after a change is ignored", rule: FlushIsNoticed, episode: "cluster", mutations: []mutation{{
+		"internal/lock/lease/flush.go",
+		"case !r.Answered, isMissing",
+		"case l.nodes.Now().Since(l.nodes.Guard.Identity(i).Started) < 2*time.Second:\ncase !r.Answered, isMissing",
+	}}},
+	{name: "a flush in an outage is forgotten", rule: FlushIsNoticed, episode: "cluster", mutations: []mutation{{
+		"internal/lock/lease/flush.go",
+		"for pause := firstCheckPause; t.sleep(pause); pause = min(2*pause, lastCheckPause) {",
+		"defer t.unsettled.take()\ndefer t.unsettled.take()\nfor pause := firstCheckPause; pause < 2*time.Second && t.sleep(pause); pause *= 2 {",
+	}}},
+	{name: "keys are restored when a shard joins", rule: FlushIsNoticed, episode: "cluster", mutations: []mutation{{
+		"internal/lock/guard/age.go",
+		"return run >= n.base",
+		"return false",
+	}}},
+	{name: "a primary's own address is believed", rule: FreeIsGranted, episode: "cluster", mutations: []mutation{{
+		clusterDir + "slots.go",
+		"if favoured != other &&",
+		"if false &&",
+	}}},
+	{name: "a member takes any run", rule: OneHolder, episode: "cluster", mutations: []mutation{{
+		clusterDir + "trust.go",
+		"t.reported = reported\n",
+		"t.reported = reported\nif t.accepted.isSet {\nt.accepted = reported\n}\n",
+	}}},
+	{name: "MOVED is followed without a discovery", rule: OneHolder, episode: "cluster", mutations: []mutation{{
+		clusterDir + "detour.go",
+		"case !d.to.IsAsk && !isCovered:",
+		"case !d.to.IsAsk && !isCovered && (target == nil || !target.Admits()):",
+	}}},
+	{name: "a server without slots gets acquires", rule: OneHolder, episode: "cluster", mutations: []mutation{{
+		clusterDir + "detour.go",
+		"case d.Class == node.Acquire: //",
+		"case false: //",
+	}, {
+		clusterDir + "trust.go",
+		"isAdmitted := m.Admits()",
+		"isAdmitted := m.Admits() || call.Asks",
+	}}},
+	{name: "silent Sentinels are ignored", rule: OneHolder, episode: "sentinel", mutations: []mutation{{
+		"internal/transport/internal/sentinel/conn.go",
+		"silence != nil {",
+		"false && silence != nil {",
+	}}},
+	{name: "no further 2 s under Sentinel", rule: OneHolder, episode: "sentinel", mutations: []mutation{{
+		"internal/lock/nodeset/node.go",
+		"info.Overlap = transport.SentinelOverlap",
+		"",
+	}}},
+	{name: "a stamp serves every failover", rule: OneHolder, episode: "sentinel", mutations: []mutation{{
+		"internal/wire/info.go",
+		"code, epoch, calls)\n",
+		"code, 0, 0)\n",
+	}}},
+}
