@@ -117,3 +117,15 @@ func TestAReplicaAmongThreeNodesGathersNoDebts(t *testing.T) {
 		require.Zero(t, l.Stats().Nodes[0].Debts)
 	})
 }
+
+func TestANewLockerTakesNoKeyFromAPrimaryThatOneSentinelHasJustReplaced(t *testing.T) {
+	world.Run(t, 0, func(t *testing.T, w *world.World) {
+		s := newSite(w, fakesite.SentinelSet, 1)
+		s.Promote(s.Shards[0])
+		s.Tell(s.Sentinels[0])
+		require.ErrorIs(t, tryAsNewJob(t, s), redlock.ErrNoQuorum)
+
+		time.Sleep(5 * time.Second) // a Sentinel that stays alone with its opinion must not stop new Lockers for good
+		require.NoError(t, tryAsNewJob(t, s))
+	})
+}

@@ -81,8 +81,9 @@ type Reports struct {
 
 	// causes has the [wire.Cause] of each error that was logged since outageAt. It is empty if the log's latest entry
 	// says that the node is up.
-	causes   []string
-	outageAt clock.Instant
+	causes     []string
+	outageAt   clock.Instant
+	latestText string // of the error whose cause was looked up last
 
 	// recoveredAt is when the end of an outage was last logged.
 	recoveredAt clock.Instant
@@ -114,6 +115,11 @@ func (r *Reports) log(hooks *Hooks, err error, now clock.Instant) (wait time.Dur
 		if len(r.causes) == 0 {
 			r.outageAt = now
 		}
+		text := err.Error()
+		if text == r.latestText { // each turn of a worker comes here during an outage, and finding a cause is slow
+			break
+		}
+		r.latestText = text
 		if cause := wire.Cause(err); !slices.Contains(r.causes, cause) {
 			r.causes = append(r.causes, cause)
 			hooks.Log(err, 0)
@@ -122,7 +128,7 @@ func (r *Reports) log(hooks *Hooks, err error, now clock.Instant) (wait time.Dur
 	case now.Since(r.recoveredAt) < logPause:
 		return logPause - now.Since(r.recoveredAt)
 	default:
-		r.causes, r.recoveredAt = nil, now
+		r.causes, r.latestText, r.recoveredAt = nil, "", now
 		hooks.Log(nil, r.changedAt.Since(r.outageAt))
 	}
 	return never

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/url"
+	"slices"
 	"sync"
 	"time"
 
@@ -73,13 +74,13 @@ func (p *process) close() {
 	})
 }
 
-// startActors starts the services and the jobs, which go on until ctx ends.
-func (r *run) startActors(ctx context.Context, d dice, acting *sync.WaitGroup) (processes []*process) {
+// startServices starts the processes that run until ctx ends.
+func (r *run) startServices(ctx context.Context, d dice, acting *sync.WaitGroup) (processes []*process) {
 	for _, user := range services {
 		p := r.open(d, user)
 		processes = append(processes, p)
 		// An idle process learns of a change late, and an eager one meets its first milliseconds.
-		longestPause := pick(d, 300*time.Millisecond, 300*time.Millisecond, 2*time.Second, 10*time.Second)
+		longestPause := pick(d, 500*time.Millisecond, 2*time.Second, 10*time.Second)
 		for range 1 + d.IntN(2) {
 			d := d.split()
 			acting.Go(func() {
@@ -95,6 +96,11 @@ func (r *run) startActors(ctx context.Context, d dice, acting *sync.WaitGroup) (
 			acting.Go(func() { p.reside(ctx, fakesite.KeyIn(slots, "resident")) })
 		}
 	}
+	return processes
+}
+
+// startJobs starts the short processes of each user, one after the other, until ctx ends.
+func (r *run) startJobs(ctx context.Context, d dice, acting *sync.WaitGroup) {
 	for _, user := range jobs {
 		d := d.split()
 		acting.Go(func() {
@@ -103,11 +109,11 @@ func (r *run) startActors(ctx context.Context, d dice, acting *sync.WaitGroup) (
 			}
 		})
 	}
-	return processes
 }
 
 // awaitJob returns false when ctx ends. Some jobs start just after a step of an event, when other Lockers may not know of it yet.
 func (r *run) awaitJob(ctx context.Context, d dice) bool {
+	clock.Sleep(ctx, pick(d, 0, d.within(8*time.Second)))
 	r.awaitStep(ctx, d.within(12*time.Second))
 	return clock.Sleep(ctx, d.between(time.Millisecond, 3*time.Second))
 }
@@ -197,6 +203,15 @@ func (p *process) reach(key string) (reached, serving, homes int) {
 		}
 	}
 	return reached, serving, len(all)
+}
+
+// hearsOfFailover reports whether the process reaches a Sentinel that names the present primary.
+func (p *process) hearsOfFailover() bool {
+	s := p.run.site
+	return slices.ContainsFunc(p.sentinels, func(v *fakesite.Server) (knows bool) {
+		s.Locked(func() { knows = v.Named == s.Shards[0].Primary })
+		return knows && v.Serves(p.user)
+	})
 }
 
 // hasSentinelsFor reports whether half of the URL's Sentinels name the primary. One that is alone in a URL must reach a peer too.

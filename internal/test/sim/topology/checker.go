@@ -56,12 +56,13 @@ type hold struct {
 	result     error // of Do or Release
 	rivals     []*hold
 
-	isStray   bool        // its token was not on the primaries when it was granted
-	hits      []loss      // that have concerned a server of its key
-	losses    []loss      // those after which its token was missing
-	away      []time.Time // the samples at which the holder lacked a quorum
-	unreached []time.Time // those at which that was not just because a primary was rejoining
-	impaired  []time.Time // those at which it lacked any server of the key
+	isStray      bool        // its token was not on the primaries when it was granted
+	isUninformed bool        // and its process reached no Sentinel that knew them
+	hits         []loss      // that have concerned a server of its key
+	losses       []loss      // those after which its token was missing
+	away         []time.Time // the samples at which the holder lacked a quorum
+	unreached    []time.Time // those at which that was not just because a primary was rejoining
+	impaired     []time.Time // those at which it lacked any server of the key
 }
 
 func (h *hold) String() string {
@@ -93,7 +94,7 @@ func (c *checker) grant(p *process, k *redlock.Lock, ttl time.Duration) *hold {
 		}
 	}
 	if !c.isStored(h) && len(c.losses) > 0 { // it was lost on its way, or a former primary has granted it
-		h.isStray = true
+		h.isStray, h.isUninformed = true, p.sentinels != nil && !p.hearsOfFailover()
 		c.auditHold(h, c.losses[len(c.losses)-1])
 	}
 	c.holds = append(c.holds, h)

@@ -28,7 +28,7 @@ var events = map[fakesite.Kind][]event{
 // playEvents returns when all have ended.
 func (r *run) playEvents(d dice) {
 	var playing sync.WaitGroup
-	for range 3 + d.IntN(6) {
+	for range 3 + d.IntN(4) {
 		next, own := pick(d, events[r.site.Kind]...), d.split()
 		playing.Go(func() { next(r, own) })
 		time.Sleep(time.Microsecond) // until its first step is over

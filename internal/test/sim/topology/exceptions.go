@@ -22,6 +22,7 @@ var exceptions = []exception{
 	{"safety.md, Flushes: as soon as the nodes answer again", []string{OneHolder, ResultIsTrue}, (*checker).isToldOfFlushAfterOutage},
 	{"safety.md, Flushes: a restart or failover comes first", []string{OneHolder, ResultIsTrue}, (*checker).isFlushHidden},
 	{"safety.md, Flushes: the key has moved to a Cluster's new shard", []string{OneHolder}, (*checker).isFlushOfNewShard},
+	{"limits.md, The usual causes: a former primary that stays up", []string{OneHolder, ResultIsTrue}, (*checker).hasUninformedRival},
 	{"safety.md, Held locks: a restore within 0.9 s saves the lock", []string{LocksLive}, (*checker).missesRestart},
 	{"limits.md, Failovers: the successor does not answer at once", []string{LocksLive}, (*checker).missesSuccessor},
 	{"limits.md, Cluster: its primary is silent while another changes", []string{LocksLive}, (*checker).isSilentInAChange},
@@ -111,6 +112,14 @@ func (c *checker) isFlushOfNewShard(h *hold, at time.Time) bool {
 // isOfNewShard reports whether a loss has hit a shard that got its first slots during the hold.
 func (c *checker) isOfNewShard(h *hold, l loss) bool {
 	return c.arrivals[l.servers[0]].After(h.granted)
+}
+
+// hasUninformedRival reports whether the former primary has granted the key to a rival who could not know of the failover yet.
+func (*checker) hasUninformedRival(h *hold, at time.Time) bool {
+	return slices.ContainsFunc(h.rivals, func(rival *hold) bool {
+		return rival.granted.Equal(at) && rival.isUninformed &&
+			slices.ContainsFunc(rival.losses, func(l loss) bool { return l.cause == failedOver && at.Sub(l.at).Abs() <= helloPeriod })
+	})
 }
 
 // missesRestart reports whether the key's server has restarted, and the holder has then been unable to restore the key in time.

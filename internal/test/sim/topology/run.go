@@ -53,7 +53,7 @@ func Run(t testing.TB, seed uint64, kind fakesite.Kind, report Report, options .
 	r := &run{
 		t: t, site: fakesite.New(t, kind, shards[kind]), options: options, report: report, busy: make(map[any]bool),
 		stepped: make(chan struct{}),
-		ttl:     pick(d, 4*time.Second, 8*time.Second, 15*time.Second), detection: d.between(time.Second, 3*time.Second),
+		ttl:     pick(d, 4*time.Second, 6*time.Second, 9*time.Second), detection: d.between(time.Second, 3*time.Second),
 	}
 	if report.HasCommands {
 		r.site.Trace = r.log
@@ -69,10 +69,13 @@ func Run(t testing.TB, seed uint64, kind fakesite.Kind, report Report, options .
 
 	ctx, stop := context.WithCancel(context.Background())
 	var acting sync.WaitGroup
-	processes := r.startActors(ctx, d.split(), &acting)
+	processes := r.startServices(ctx, d.split(), &acting)
+	eventful, calm := context.WithCancel(ctx)
+	r.startJobs(eventful, d.split(), &acting)
 	acting.Go(func() { r.check.watch(ctx) })
 	time.Sleep(d.between(10*time.Millisecond, 3*time.Second))
 	r.playEvents(d.split())
+	calm()
 	r.checkRecovery(d.split(), processes)
 	stop()
 	acting.Wait()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -93,6 +94,16 @@ func (s *Set) support(addr string) (votes int, best view) {
 		}
 	}
 	return votes, best
+}
+
+// isJustReplaced reports whether a Sentinel has just failed over from addr to another server, and those that name addr have not
+// heard of it yet. The former primary may still take writes, and a key that its holder now renews on the successor expires there.
+func (s *Set) isJustReplaced(addr string) bool {
+	_, known := s.support(addr)
+	return slices.ContainsFunc(s.members, func(m *member) bool {
+		since := m.view.namedSince
+		return m.named != "" && m.view.isAheadOf(known) && since != nil && clock.Now().Ago(*since) < maxLag
+	})
 }
 
 // review switches to the server that most Sentinels name, once they can be believed. It leaves the choice of the first

@@ -193,7 +193,7 @@ func (s *Set) find(ctx context.Context) (*term, error) {
 	if !slices.ContainsFunc(s.members, hasNamed) {
 		return nil, s.outage()
 	}
-	if s.primary == nil {
+	if s.primary == nil && !s.isJustReplaced(s.majority()) {
 		s.follow(s.majority(), nil)
 		s.noteTouch()
 	}
