@@ -1,7 +1,7 @@
 // Package test has no code. It is the map of the tests that are not beside their package, and of their rigs.
 //
 //	api, e2e        the public API in virtual time, and on real servers; files by subject
-//	sim             the simulator and its negative controls
+//	sim             the simulator and its negative controls; sim/topology is its part for Clusters and Sentinel sets
 //	recovery        an old Locker is as good as a new one once the faults are over; a sick node is no worse than a dead one
 //	quiet           what a client costs when nothing fails
 //	kernel          lost packets between network namespaces, and the rig for that (.ci/run kernel)
@@ -11,6 +11,7 @@
 //
 //	world           the harness of api; it gets behind the API through package seam
 //	fakenode        nodes in memory with faults; luascript runs their scripts
+//	fakesite        such nodes as a Cluster or a Sentinel set
 //	redistest       real servers, Sentinel sets and Clusters to start, secure, pause and kill
 //	roletest        lets a test program play the commands that redlock run starts
 //	resp, hook      the server's side of the protocol; a go-redis hook from a function

@@ -74,7 +74,7 @@
 // In "faulty gate" and "refused writes" a node may also be full, load its data or have dead tokens under the keys
 // (refusal.go).
 //
-// Only the nodes of "flush" offer CLIENT TRACKING, so no locker is told of a flush among the random faults. In half of
+// Here only the nodes of "flush" offer CLIENT TRACKING. Package topology has flushes among its random events. In half of
 // these episodes a minority or another database is flushed first, which must cost no lock and fail no call. Then a quorum
 // is flushed, together or one node after another, and the holder must end with ErrLost within a few round trips. It must
 // do so even if it loses its connections instead of getting the notices.
@@ -85,6 +85,9 @@
 // The lockers of a crowd are up to 50 ms from the nodes and back. One crowd in 16 has 50 lockers, and one in 16 has
 // 100 permits (crowd.go, contest.go). In "reader-writer order" the lockers are as far away. Readers and writers must
 // get the key within one hand-over of their turn, and in the order of arrival with two exceptions (readerwriter.go).
+//
+// The parts "cluster", "sentinel" and "servers" have worlds, actors and rules of their own, and run only if SIM_PART names
+// them, or in TestClustersSentinelsAndFlushesKeepTheRules. Package topology describes them.
 //
 // # The world
 //

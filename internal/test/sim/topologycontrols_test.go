@@ -12,7 +12,7 @@ var topologyControls = []control{
 	{name: "a reading before the restore counts", rule: LocksLive, episode: "cluster", mutations: []mutation{{
 		"internal/lock/lease/flush.go",
 		"isMissing && l.mayPrecedeRestore(i, asked):",
-		"isMissing && l.forgot(i):",
+		"false && l.mayPrecedeRestore(i, asked):",
 	}}},
 	{name: "a flush just after a change is ignored", rule: FlushIsNoticed, episode: "cluster", mutations: []mutation{{
 		"internal/lock/lease/flush.go",
@@ -21,8 +21,9 @@ var topologyControls = []control{
 	}}},
 	{name: "a flush in an outage is forgotten", rule: FlushIsNoticed, episode: "cluster", mutations: []mutation{{
 		"internal/lock/lease/flush.go",
-		"for pause := firstCheckPause; t.sleep(pause); pause = min(2*pause, lastCheckPause) {",
-		"defer t.unsettled.take()\ndefer t.unsettled.take()\nfor pause := firstCheckPause; pause < 2*time.Second && t.sleep(pause); pause *= 2 {",
+		"for pause := firstCheckPause; t.sleep(pause);",
+		"end := t.nodes.Now().Add(2 * time.Second)\ndefer t.unsettled.take()\ndefer t.unsettled.take()\n" +
+			"for pause := firstCheckPause; !end.Over(t.nodes.Now()) && t.sleep(pause);",
 	}}},
 	{name: "keys are restored when a shard joins", rule: FlushIsNoticed, episode: "cluster", mutations: []mutation{{
 		"internal/lock/guard/age.go",

@@ -56,13 +56,15 @@ type hold struct {
 	result     error // of Do or Release
 	rivals     []*hold
 
-	isStray      bool        // its token was not on the primaries when it was granted
-	isUninformed bool        // and its process reached no Sentinel that knew them
-	hits         []loss      // that have concerned a server of its key
-	losses       []loss      // those after which its token was missing
-	away         []time.Time // the samples at which the holder lacked a quorum
-	unreached    []time.Time // those at which that was not just because a primary was rejoining
-	impaired     []time.Time // those at which it lacked any server of the key
+	isStray            bool        // its token was not on the primaries when it was granted
+	isUninformed       bool        // and its process reached no Sentinel that knew them
+	hasLaggingSentinel bool        // and its only Sentinel was in touch with those
+	hasMoved           bool        // its slot has moved meanwhile
+	hits               []loss      // that have concerned a server of its key
+	losses             []loss      // those after which its token was missing
+	away               []time.Time // the samples at which the holder lacked a quorum
+	unreached          []time.Time // those at which that was not just because a primary was rejoining
+	impaired           []time.Time // those at which it lacked any server of the key
 }
 
 func (h *hold) String() string {
@@ -79,7 +81,7 @@ type checker struct {
 	mu       sync.Mutex
 	holds    []*hold
 	losses   []loss
-	arrivals map[*fakesite.Server]time.Time // when the primary of a new shard got its first slots
+	arrivals map[*fakesite.Server]time.Time // when each server of a new shard last got slots
 }
 
 func (c *checker) grant(p *process, k *redlock.Lock, ttl time.Duration) *hold {
@@ -93,9 +95,14 @@ func (c *checker) grant(p *process, k *redlock.Lock, ttl time.Duration) *hold {
 			other.rivals = append(other.rivals, h)
 		}
 	}
-	if !c.isStored(h) && len(c.losses) > 0 { // it was lost on its way, or a former primary has granted it
+	if !c.isStored(h) { // it was lost on its way, or a former primary has granted it
 		h.isStray, h.isUninformed = true, p.sentinels != nil && !p.hearsOfFailover()
-		c.auditHold(h, c.losses[len(c.losses)-1])
+		h.hasLaggingSentinel = len(p.sentinels) == 1 && slices.Contains(c.run.voters(), p.sentinels[0])
+		for _, l := range slices.Backward(c.losses) {
+			if len(h.losses) == 0 && (l.cause != flushed || time.Since(l.at) < timeToStop) {
+				c.auditHold(h, l)
+			}
+		}
 	}
 	c.holds = append(c.holds, h)
 	return h
@@ -187,10 +194,18 @@ func (c *checker) watch(ctx context.Context) {
 	}
 }
 
-func (c *checker) noteArrival(at *fakesite.Server) {
+// noteArrival takes a new shard that has got slots.
+func (c *checker) noteArrival(sh *fakesite.Shard) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.arrivals[at].IsZero() {
-		c.arrivals[at] = time.Now()
+	c.run.site.Locked(func() { c.arrivals[sh.Primary], c.arrivals[sh.Replica] = time.Now(), time.Now() })
+}
+
+// noteMove takes a range of slots that is moving.
+func (c *checker) noteMove(slots int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, h := range c.holds {
+		h.hasMoved = h.hasMoved || h.isOpen() && fakesite.RangeOf(h.lock.Key()) == slots
 	}
 }

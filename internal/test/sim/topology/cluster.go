@@ -37,7 +37,7 @@ func (r *run) losePrimary(d dice) {
 	time.Sleep(r.detection)
 	s.Locked(func() { s.Failed, former.IsParted = s.Failed+1, how == "partition" })
 	r.step("the Cluster is down")
-	time.Sleep(d.between(500*time.Millisecond, 4*time.Second))
+	time.Sleep(d.between(500*time.Millisecond, 8*time.Second)) // an election can fail, and is then repeated
 	await(next.IsRunning)
 	r.lagMaps(d)
 	s.Locked(func() { s.Failed-- })
@@ -131,6 +131,7 @@ func (r *run) move(d dice, slots int, to *fakesite.Shard, longest time.Duration)
 	step(func() {
 		r.note("move of slots", "range %d from %s to %s", slots, from.Primary.Addr, to.Primary.Addr)
 		s.BeginMove(slots, to)
+		r.check.noteMove(slots)
 		r.setFocus(to)
 	})
 	for range d.IntN(3) {
@@ -141,6 +142,7 @@ func (r *run) move(d dice, slots int, to *fakesite.Shard, longest time.Duration)
 	step(func() {
 		r.lagMaps(d)
 		s.EndMove(slots)
+		r.check.noteMove(slots)
 		r.step("range %d has moved", slots)
 	})
 }
@@ -167,7 +169,7 @@ func (r *run) addShard(d dice) {
 	r.note("shard joins", "%s, up since %v", primary.Addr, time.Since(primary.Started()))
 	for range 1 + d.IntN(2) {
 		r.move(d, r.pickRange(d), added, 10*time.Second)
-		r.check.noteArrival(primary)
+		r.check.noteArrival(added)
 	}
 }
 

@@ -23,6 +23,7 @@ var exceptions = []exception{
 	{"safety.md, Flushes: a restart or failover comes first", []string{OneHolder, ResultIsTrue}, (*checker).isFlushHidden},
 	{"safety.md, Flushes: the key has moved to a Cluster's new shard", []string{OneHolder}, (*checker).isFlushOfNewShard},
 	{"limits.md, The usual causes: a former primary that stays up", []string{OneHolder, ResultIsTrue}, (*checker).hasUninformedRival},
+	{"limits.md, Failovers: a Locker can miss two quick failovers", []string{OneHolder, ResultIsTrue}, (*checker).hasRivalThatMissedReturn},
 	{"safety.md, Held locks: a restore within 0.9 s saves the lock", []string{LocksLive}, (*checker).missesRestart},
 	{"limits.md, Failovers: the successor does not answer at once", []string{LocksLive}, (*checker).missesSuccessor},
 	{"limits.md, Cluster: its primary is silent while another changes", []string{LocksLive}, (*checker).isSilentInAChange},
@@ -95,11 +96,16 @@ func (*checker) isToldOfFlushAfterOutage(h *hold, at time.Time) bool {
 }
 
 // isFlushHidden reports whether the key's server has restarted or failed over before the holder could look. The holder then restores
-// its key, or finds it on a replica that has missed the flush.
-func (*checker) isFlushHidden(h *hold, at time.Time) bool {
+// its key, or finds it on a replica that has missed the flush. If the key has moved, a change of any primary makes the holder restore it.
+func (c *checker) isFlushHidden(h *hold, at time.Time) bool {
 	flush, ok := h.flushBefore(at)
 	by, _ := h.toldBy(flush)
-	return ok && slices.ContainsFunc(h.hits, func(l loss) bool { return l.cause != flushed && l.at.Before(by) && flush.at.Sub(l.at) < guardGrace })
+	changes := h.hits
+	if h.hasMoved {
+		changes = c.losses
+	}
+	isFirst := func(l loss) bool { return l.cause != flushed && l.at.Before(by) && flush.at.Sub(l.at) < guardGrace }
+	return ok && slices.ContainsFunc(changes, isFirst)
 }
 
 const guardGrace = 4 * time.Second // a restore may come that long after a start: 2 s, after a Cluster's primary has rejoined
@@ -116,9 +122,31 @@ func (c *checker) isOfNewShard(h *hold, l loss) bool {
 
 // hasUninformedRival reports whether the former primary has granted the key to a rival who could not know of the failover yet.
 func (*checker) hasUninformedRival(h *hold, at time.Time) bool {
-	return slices.ContainsFunc(h.rivals, func(rival *hold) bool {
-		return rival.granted.Equal(at) && rival.isUninformed &&
-			slices.ContainsFunc(rival.losses, func(l loss) bool { return l.cause == failedOver && at.Sub(l.at).Abs() <= helloPeriod })
+	rival := h.rivalAt(at)
+	isRecent := func(l loss) bool { return l.cause == failedOver && at.Sub(l.at) <= helloPeriod }
+	return rival != nil && rival.isUninformed && (rival.hasLaggingSentinel || slices.ContainsFunc(rival.losses, isRecent))
+}
+
+// rivalAt returns the rival that has got the key at an instant, or nil.
+func (h *hold) rivalAt(at time.Time) *hold {
+	for _, rival := range h.rivals {
+		if rival.granted.Equal(at) {
+			return rival
+		}
+	}
+	return nil
+}
+
+// hasRivalThatMissedReturn reports whether the rival was running during two failovers, of which the second has returned to the first
+// primary in the last 10 s, and has taken the holder's key.
+func (c *checker) hasRivalThatMissedReturn(h *hold, at time.Time) bool {
+	rival := h.rivalAt(at)
+	return rival != nil && slices.ContainsFunc(h.losses, func(second loss) bool {
+		isFirst := func(l loss) bool {
+			return l.cause == failedOver && l.at.After(rival.process.opened) && l.at.Before(second.at)
+		}
+		return second.cause == failedOver && at.Sub(second.at) <= 10*time.Second && c.run.site.Kind == fakesite.SentinelSet &&
+			slices.ContainsFunc(c.losses, isFirst)
 	})
 }
 
