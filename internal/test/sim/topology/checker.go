@@ -64,6 +64,7 @@ type hold struct {
 	losses             []loss      // those after which its token was missing
 	away               []time.Time // the samples at which the holder lacked a quorum
 	unreached          []time.Time // those at which that was not just because a primary was rejoining
+	moving             []time.Time // those at which its slot was moving
 	impaired           []time.Time // those at which it lacked any server of the key
 }
 
@@ -182,6 +183,9 @@ func (c *checker) watch(ctx context.Context) {
 			reached, serving, homes := h.process.reach(h.lock.Key())
 			if 2*reached <= homes {
 				h.unreached = append(h.unreached, time.Now())
+			}
+			if homes > 1 && c.run.site.Kind == fakesite.Cluster {
+				h.moving = append(h.moving, time.Now())
 			}
 			if serving < homes {
 				h.impaired = append(h.impaired, time.Now())

@@ -26,7 +26,7 @@ var exceptions = []exception{
 	{"limits.md, Failovers: a Locker can miss two quick failovers", []string{OneHolder, ResultIsTrue}, (*checker).hasRivalThatMissedReturn},
 	{"safety.md, Held locks: a restore within 0.9 s saves the lock", []string{LocksLive}, (*checker).missesRestart},
 	{"limits.md, Failovers: the successor does not answer at once", []string{LocksLive}, (*checker).missesSuccessor},
-	{"limits.md, Cluster: its primary is silent while another changes", []string{LocksLive}, (*checker).isSilentInAChange},
+	{"limits.md, Failovers: its primary is silent, or its slot is moving", []string{LocksLive}, (*checker).isSilentInAChange},
 }
 
 // exceptionFor returns the first exception that covers a holder, or nil.
@@ -66,6 +66,8 @@ func (h *hold) flushBefore(at time.Time) (flush loss, ok bool) {
 const (
 	timeToStop       = 100 * time.Millisecond  // that rivals give a holder after a flush
 	reconnectAndLook = 1500 * time.Millisecond // after an outage
+	guardGrace       = 4 * time.Second         // a restore may come that long after a start: 2 s, after a Cluster's primary has rejoined
+	discoveryPeriod  = 30 * time.Second        // a Locker looks for a Cluster's changes at least that often
 )
 
 // toldBy returns when the holder could first have looked for its key after a flush.
@@ -104,15 +106,16 @@ func (c *checker) isFlushHidden(h *hold, at time.Time) bool {
 	if h.hasMoved {
 		changes = c.losses
 	}
+	if ok && c.isOfNewShard(h, flush) {
+		by = flush.at.Add(discoveryPeriod)
+	}
 	isFirst := func(l loss) bool { return l.cause != flushed && l.at.Before(by) && flush.at.Sub(l.at) < guardGrace }
 	return ok && slices.ContainsFunc(changes, isFirst)
 }
 
-const guardGrace = 4 * time.Second // a restore may come that long after a start: 2 s, after a Cluster's primary has rejoined
-
 func (c *checker) isFlushOfNewShard(h *hold, at time.Time) bool {
 	flush, ok := h.flushBefore(at)
-	return ok && c.isOfNewShard(h, flush) && h.ends.Sub(flush.at) <= 30*time.Second
+	return ok && c.isOfNewShard(h, flush) && h.ends.Sub(flush.at) <= discoveryPeriod
 }
 
 // isOfNewShard reports whether a loss has hit a shard that got its first slots during the hold.
@@ -165,10 +168,12 @@ func (*checker) missesSuccessor(h *hold, at time.Time) bool {
 	})
 }
 
-// isSilentInAChange reports whether the holder's primary was away when the lock ended, and the holder may just have learned that a
-// primary has restarted or failed over. It looks for such changes every 30 s.
+// isSilentInAChange reports whether the holder's primary was away or its slot was moving when the lock ended, and the holder
+// may just have learned that a primary has restarted or failed over.
 func (c *checker) isSilentInAChange(h *hold, at time.Time) bool {
-	isRecentChange := func(l loss) bool { return l.cause != flushed && l.at.Before(at) && at.Sub(l.at) < 33*time.Second }
-	return c.run.site.Kind == fakesite.Cluster && timeIn(h.unreached, at.Add(-2*time.Second), at) > 0 &&
+	isRecentChange := func(l loss) bool {
+		return l.cause != flushed && l.at.Before(at) && at.Sub(l.at) < discoveryPeriod+guardGrace
+	}
+	return c.run.site.Kind == fakesite.Cluster && timeIn(slices.Concat(h.unreached, h.moving), at.Add(-2*time.Second), at) > 0 &&
 		slices.ContainsFunc(c.losses, isRecentChange)
 }
