@@ -70,7 +70,7 @@ type Identity struct {
 	former   string        // the codes of the latest runs before this one
 	drawn    clock.Instant // when the server got its code: by a recorded promotion, or else by its start
 	hasGrown bool          // it is a Cluster that has all the primaries of its former run
-	base     int32         // the latest run that may lack keys of the run before it
+	base     int32         // the latest run that has not come about by shards that joined or left
 	loading  bool
 	early    time.Duration // see wire.Identity
 	earliest clock.Instant // the earliest instant at which it can have started
@@ -86,7 +86,7 @@ func (n *Identity) RunID() string { return n.runID }
 // HasChanged reports whether the node has restarted or may have failed over, as opposed to being new.
 func (n *Identity) HasChanged() bool { return n.Runs > 1 || n.promoted != (clock.Instant{}) }
 
-// HasOnlyMovedSlotsSince reports whether, since that run of a Cluster, shards have at most joined or left, which loses no key.
+// HasOnlyMovedSlotsSince reports whether, since that run of a Cluster, shards have at most joined or left.
 func (n *Identity) HasOnlyMovedSlotsSince(run int32) bool { return run >= n.base }
 
 // told returns the identity after a reply to INFO that was asked for at sent. The former run is

@@ -23,8 +23,8 @@ import (
 //     If the new primary refuses writes, they also end if the crashed one was back just before it.
 //   - A Cluster begins a new run when any of its primaries changes. If the lease's slot is known to have kept the
 //     token ([guard.Guard.HasKept]), there is nothing to restore, and no gap.
-//   - A shard that joins or leaves a Cluster loses no key. So nothing is restored, which would hide that the key has moved
-//     and been flushed before this Locker knew where it was. The lease checks its token instead, as after a flush (flush.go).
+//   - If shards have only joined or left a Cluster, no lock is restored, which would hide that its key has moved and been
+//     flushed before this Locker knew where it was. The lease checks its token instead, as after a flush (flush.go).
 //
 // A lease with gaps on a quorum is lost. Ending the lease cannot take back a grant to another client, but it tells
 // the holder. A renewal that comes before the restore starts the restore, and does not treat the missing key as a
@@ -75,23 +75,24 @@ func (l *Lease) restorationOn(i int) restoration {
 	return found
 }
 
-// noteIntact reports whether node i is a Cluster that has kept the token. If so, it records that the node's present run has
-// the token.
+// noteIntact reports whether node i is a Cluster on which the lock needs no restore. If so, it records that the node's present
+// run has the token.
 func (l *Lease) noteIntact(i int) bool {
-	g, p, now := l.nodes.Guard, &l.on[i], l.nodes.Now()
-	id := g.Identity(i) // read first, so that a restart after the call of HasKept is not recorded as harmless
-	if l.nodes.Node(i).IsCluster() && id.HasOnlyMovedSlotsSince(p.run) {
-		p.run = id.Runs
-		return true
+	id := l.nodes.Guard.Identity(i) // read first, so that a restart after the call of HasKept is not recorded as harmless
+	isIntact := l.nodes.Node(i).IsCluster() && id.HasOnlyMovedSlotsSince(l.on[i].run) || l.hasSlotKept(i)
+	if isIntact {
+		l.on[i].run = id.Runs
 	}
+	return isIntact
+}
+
+// hasSlotKept reports whether node i is a Cluster whose slot has lost no key since it got the token.
+func (l *Lease) hasSlotKept(i int) bool {
+	p, now := &l.on[i], l.nodes.Now()
 	// A node that once had the token, and may still have it, counts only if it is the only node. With several nodes, the
 	// others may have kept the lease alive while this node missed so many renewals that its key expired.
 	hadToken := p.token == present || p.token == maybe && p.run > 0 && l.nodes.Len() == 1
-	if !hadToken || !g.HasKept(i, guard.Request{TTL: l.ttl, Key: l.keyName(0)}, now.Since(l.start.Add(p.set)), now) {
-		return false
-	}
-	p.run = id.Runs
-	return true
+	return hadToken && l.nodes.Guard.HasKept(i, guard.Request{TTL: l.ttl, Key: l.keyName(0)}, now.Since(l.start.Add(p.set)), now)
 }
 
 // exposedAt returns the earliest time at which a client with GuardBrief counts node i's vote after its latest

@@ -241,11 +241,11 @@ func (d *deletion) Answer(c *node.Call, from node.Answer) {
 
 var errReplicaLacksKey = errors.New("the server has become a replica, and may not have got the key from its primary yet")
 
-// isFromLaggingReplica reports whether node i has had the token, and now leads to a replica that lacks it. After a failover, the
+// isFromLaggingReplica reports whether node i has had the token, and now leads to a replica that lacks the key. After a failover, the
 // former primary may be back as an empty replica before the Sentinels name its successor. That does not show that the lock was lost.
 func (d *deletion) isFromLaggingReplica(i int, outcome wire.Outcome) bool {
 	l := d.lease
-	if outcome == wire.Done || outcome == wire.Unknown || !l.nodes.Node(i).IsReplica() {
+	if outcome != wire.Missing || !l.nodes.Node(i).IsReplica() {
 		return false
 	}
 	l.mu.Lock()

@@ -107,10 +107,10 @@ func (t *Table) mayBeForgotten(n *nodeset.Node) (held, holds []*Lease) {
 	for _, l := range t.All() {
 		l.mu.Lock()
 		switch {
-		case !t.nodes.Guard.StartedSince(n.Index, l.start), l.noteIntact(n.Index):
-		case l.stage == kept:
+		case !t.nodes.Guard.StartedSince(n.Index, l.start):
+		case l.stage == kept && !l.hasSlotKept(n.Index): // nobody checks a hold, and a shard that has left may have died with it
 			holds = append(holds, l)
-		default:
+		case !l.noteIntact(n.Index):
 			held = append(held, l)
 		}
 		l.mu.Unlock()

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -71,5 +72,32 @@ func TestALockOutlastsASilenceOfItsPrimaryWhileAShardJoins(t *testing.T) {
 		thaw()
 		time.Sleep(settle)
 		require.NoError(t, k.Release(t.Context()))
+	})
+}
+
+func TestAHoldIsRestoredIfItsShardHasDiedAndAnotherHasGotItsSlots(t *testing.T) {
+	world.Run(t, 0, func(t *testing.T, w *world.World) {
+		s := newSite(w, fakesite.Cluster, 3)
+		l, _ := setUp{kind: fakesite.Cluster, byURL: true}.open(s)
+		key, dead, heir := fakesite.KeyIn(0, "job"), s.Shards[0], s.Shards[1]
+		require.NoError(t, w.Hold(l, key, ttl, redlock.MinHold(time.Hour)).Release(t.Context()))
+		dead.Primary.Crash()
+		s.Locked(func() { copy(s.Owners[:], slices.Repeat([]*fakesite.Shard{heir}, fakesite.Ranges/3)) })
+		s.Remove(dead)
+		time.Sleep(time.Minute)
+		require.NotEmpty(t, heir.Primary.Value(key))
+	})
+}
+
+func TestALockOnItsWayToANewShardOutlastsTheFailoverOfAnotherShard(t *testing.T) {
+	world.Run(t, 0, func(t *testing.T, w *world.World) {
+		s := newSite(w, fakesite.Cluster, 3)
+		l, _ := setUp{kind: fakesite.Cluster, byURL: true}.open(s)
+		k := w.Hold(l, fakesite.KeyIn(0, "job"), time.Hour)
+		s.BeginMove(0, s.AddShard())
+		s.MoveKeys(0, 1)
+		s.promote(s.Shards[1], false)
+		time.Sleep(time.Minute)
+		require.NoError(t, k.Err())
 	})
 }

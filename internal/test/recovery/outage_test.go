@@ -90,19 +90,22 @@ func TestAHoldThatNobodyHasChosenOutlastsTheLagOfOtherSentinelsAfterAPause(t *te
 }
 
 // The former primary is back as a replica, and has not got the keys yet, while the Sentinels still name it.
-func TestAnEmptyReplicaDoesNotShowThatALockWasLost(t *testing.T) {
-	withSentinelURL(t, func(t *testing.T, s *site, l *redlock.Locker) {
-		k, sh := s.w.Hold(l, "held", time.Hour), s.Shards[0]
-		s.Replicate(sh)
-		s.Promote(sh)
-		sh.Replica.Crash()
-		s.Demote(sh, true)
-		sh.Replica.Boot(false)
-		time.Sleep(time.Second)
-		err := k.Release(t.Context())
-		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		require.NotErrorIs(t, err, redlock.ErrLost)
-	})
+func TestAReplicaShowsThatALockWasLostOnlyByAnotherToken(t *testing.T) {
+	for stored, want := range map[string]error{"": redlock.ErrNoQuorum, "rival": redlock.ErrLost} {
+		withSentinelURL(t, func(t *testing.T, s *site, l *redlock.Locker) {
+			k, sh := s.w.Hold(l, "held", time.Hour), s.Shards[0]
+			s.Replicate(sh)
+			s.Promote(sh)
+			sh.Replica.Crash()
+			s.Demote(sh, true)
+			sh.Replica.Boot(false)
+			if stored != "" {
+				require.NoError(t, sh.Replica.Server().Set("held", stored))
+			}
+			time.Sleep(time.Second)
+			require.ErrorIs(t, k.Release(t.Context()), want)
+		})
+	}
 }
 
 func TestAReplicaAmongThreeNodesGathersNoDebts(t *testing.T) {

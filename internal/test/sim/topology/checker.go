@@ -59,7 +59,7 @@ type hold struct {
 	isStray            bool        // its token was not on the primaries when it was granted
 	isUninformed       bool        // and its process reached no Sentinel that knew them
 	hasLaggingSentinel bool        // and its only Sentinel was in touch with those
-	hasMoved           bool        // its slot has moved meanwhile
+	moved              time.Time   // when its slot last began or ceased to move; zero if it has not
 	hits               []loss      // that have concerned a server of its key
 	losses             []loss      // those after which its token was missing
 	away               []time.Time // the samples at which the holder lacked a quorum
@@ -82,7 +82,7 @@ type checker struct {
 	mu       sync.Mutex
 	holds    []*hold
 	losses   []loss
-	arrivals map[*fakesite.Server]time.Time // when each server of a new shard last got slots
+	arrivals map[*fakesite.Server]time.Time // when each server of a new shard joined
 }
 
 func (c *checker) grant(p *process, k *redlock.Lock, ttl time.Duration) *hold {
@@ -198,7 +198,7 @@ func (c *checker) watch(ctx context.Context) {
 	}
 }
 
-// noteArrival takes a new shard that has got slots.
+// noteArrival takes a new shard.
 func (c *checker) noteArrival(sh *fakesite.Shard) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -210,6 +210,8 @@ func (c *checker) noteMove(slots int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, h := range c.holds {
-		h.hasMoved = h.hasMoved || h.isOpen() && fakesite.RangeOf(h.lock.Key()) == slots
+		if h.isOpen() && fakesite.RangeOf(h.lock.Key()) == slots {
+			h.moved = time.Now()
+		}
 	}
 }

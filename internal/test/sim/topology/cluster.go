@@ -134,9 +134,9 @@ func (r *run) move(d dice, slots int, to *fakesite.Shard, longest time.Duration)
 		r.check.noteMove(slots)
 		r.setFocus(to)
 	})
-	for range d.IntN(3) {
+	for range 1 + d.IntN(2) {
 		time.Sleep(d.between(time.Millisecond, time.Second))
-		step(func() { s.MoveKeys(slots, 1+d.IntN(3)) })
+		step(func() { s.MoveKeys(slots, 1+d.IntN(4)) })
 	}
 	time.Sleep(d.between(time.Millisecond, longest))
 	step(func() {
@@ -167,9 +167,9 @@ func (r *run) addShard(d dice) {
 		primary.StartedAgo(3 * time.Second)
 	}
 	r.note("shard joins", "%s, up since %v", primary.Addr, time.Since(primary.Started()))
+	r.check.noteArrival(added)
 	for range 1 + d.IntN(2) {
 		r.move(d, r.pickRange(d), added, 10*time.Second)
-		r.check.noteArrival(added)
 	}
 }
 

@@ -176,6 +176,9 @@ func (r *run) cutOff(d dice) {
 // flush hits one shard, or all independent servers.
 func (r *run) flush(d dice) {
 	_, primary, _ := r.pickShard(d)
+	if !primary.IsRunning() {
+		primary = pick(d, r.site.Primaries()...)
+	}
 	servers := []*fakesite.Server{primary}
 	if r.site.Kind == fakesite.Independent && !d.chance(4) {
 		servers = r.site.Primaries()

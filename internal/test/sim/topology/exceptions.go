@@ -101,15 +101,18 @@ func (*checker) isToldOfFlushAfterOutage(h *hold, at time.Time) bool {
 // its key, or finds it on a replica that has missed the flush. If the key has moved, a change of any primary makes the holder restore it.
 func (c *checker) isFlushHidden(h *hold, at time.Time) bool {
 	flush, ok := h.flushBefore(at)
-	by, _ := h.toldBy(flush)
+	by, wasOutage := h.toldBy(flush)
 	changes := h.hits
-	if h.hasMoved {
+	if h.moved.Add(discoveryPeriod).After(flush.at) {
 		changes = c.losses
 	}
 	if ok && c.isOfNewShard(h, flush) {
 		by = flush.at.Add(discoveryPeriod)
 	}
-	isFirst := func(l loss) bool { return l.cause != flushed && l.at.Before(by) && flush.at.Sub(l.at) < guardGrace }
+	isFirst := func(l loss) bool {
+		isRestoreDue := l.at.After(flush.at) || wasOutage && flush.at.Sub(l.at) < guardGrace
+		return l.cause != flushed && l.at.Before(by) && isRestoreDue
+	}
 	return ok && slices.ContainsFunc(changes, isFirst)
 }
 
@@ -118,9 +121,9 @@ func (c *checker) isFlushOfNewShard(h *hold, at time.Time) bool {
 	return ok && c.isOfNewShard(h, flush) && h.ends.Sub(flush.at) <= discoveryPeriod
 }
 
-// isOfNewShard reports whether a loss has hit a shard that got its first slots during the hold.
+// isOfNewShard reports whether a loss has hit a shard that has just joined, and to which the key has moved.
 func (c *checker) isOfNewShard(h *hold, l loss) bool {
-	return c.arrivals[l.servers[0]].After(h.granted)
+	return !h.moved.IsZero() && l.at.Sub(c.arrivals[l.servers[0]]) <= discoveryPeriod
 }
 
 // hasUninformedRival reports whether the former primary has granted the key to a rival who could not know of the failover yet.
@@ -140,13 +143,13 @@ func (h *hold) rivalAt(at time.Time) *hold {
 	return nil
 }
 
-// hasRivalThatMissedReturn reports whether the rival was running during two failovers, of which the second has returned to the first
-// primary in the last 10 s, and has taken the holder's key.
+// hasRivalThatMissedReturn reports whether the rival was running during two failovers within a minute, of which the second
+// has taken the holder's key in the last 10 s. With one replica, each failover returns to the primary before the last.
 func (c *checker) hasRivalThatMissedReturn(h *hold, at time.Time) bool {
 	rival := h.rivalAt(at)
 	return rival != nil && slices.ContainsFunc(h.losses, func(second loss) bool {
 		isFirst := func(l loss) bool {
-			return l.cause == failedOver && l.at.After(rival.process.opened) && l.at.Before(second.at)
+			return l.cause == failedOver && l.at.After(rival.process.opened) && l.at.Before(second.at) && second.at.Sub(l.at) < time.Minute
 		}
 		return second.cause == failedOver && at.Sub(second.at) <= 10*time.Second && c.run.site.Kind == fakesite.SentinelSet &&
 			slices.ContainsFunc(c.losses, isFirst)
@@ -157,22 +160,29 @@ func (c *checker) hasRivalThatMissedReturn(h *hold, at time.Time) bool {
 func (*checker) missesRestart(h *hold, at time.Time) bool {
 	const safeTime = 900*time.Millisecond - samplePeriod
 	return slices.ContainsFunc(h.hits, func(l loss) bool {
-		return l.cause == restarted && timeIn(h.unreached, l.at, l.at.Add(guardGrace)) >= safeTime && l.at.Before(at)
+		return l.cause == restarted && timeIn(h.unreached, l.at, l.at.Add(guardGrace)) >= safeTime && h.isSoonAfter(l, at)
 	})
 }
 
 // missesSuccessor reports whether the key's server has failed over, and its successor has not answered the holder at once.
 func (*checker) missesSuccessor(h *hold, at time.Time) bool {
 	return slices.ContainsFunc(h.hits, func(l loss) bool {
-		return l.cause == failedOver && timeIn(h.away, l.at, l.at.Add(2*time.Second)) > 0 && l.at.Before(at)
+		return l.cause == failedOver && timeIn(h.away, l.at, l.at.Add(2*time.Second)) > 0 && h.isSoonAfter(l, at)
 	})
 }
 
+// isSoonAfter reports whether an instant follows a loss, or the outage that came with it, by less than a restore may take.
+func (h *hold) isSoonAfter(l loss, at time.Time) bool {
+	return l.at.Before(at) && (at.Sub(l.at) < guardGrace || timeIn(h.away, at.Add(-guardGrace), at) > 0)
+}
+
 // isSilentInAChange reports whether the holder's primary was away or its slot was moving when the lock ended, and the holder
-// may just have learned that a primary has restarted or failed over.
+// may just have learned that another primary has restarted or failed over.
 func (c *checker) isSilentInAChange(h *hold, at time.Time) bool {
 	isRecentChange := func(l loss) bool {
-		return l.cause != flushed && l.at.Before(at) && at.Sub(l.at) < discoveryPeriod+guardGrace
+
+		isOwn := slices.ContainsFunc(h.hits, func(hit loss) bool { return hit.at.Equal(l.at) }) && h.moved.IsZero()
+		return l.cause != flushed && !isOwn && l.at.Before(at) && at.Sub(l.at) < discoveryPeriod+guardGrace
 	}
 	return c.run.site.Kind == fakesite.Cluster && timeIn(slices.Concat(h.unreached, h.moving), at.Add(-2*time.Second), at) > 0 &&
 		slices.ContainsFunc(c.losses, isRecentChange)

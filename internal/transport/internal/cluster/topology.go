@@ -285,7 +285,11 @@ func (t *topology) history() string {
 // have gone on answering while we were cut off from it. A failover is dated by the former primary's last answer, or by the
 // last map that named it, whichever is later. That is too late if it was parted from the Cluster, and went on answering us.
 func (t *topology) changeSince(former *topology, began clock.Instant) wire.Change {
-	change, successors := wire.Change{After: began, OnlyMovesSlots: true}, make(map[*primary]bool)
+	change, successors := wire.Change{After: began}, make(map[*primary]bool)
+	mayBeSuccessor := func(p *primary) bool { // any other new primary is that of a new shard
+		return !former.hasRun(p.run) && (former.named(p.name) != nil || p.err != nil || p.report.id.WasReplica)
+	}
+	change.OnlyMovesSlots = wire.KeepsPrimaries(former.run, t.run) || !t.has(mayBeSuccessor)
 	var texts []string
 	for _, was := range former.primaries {
 		if t.hasRun(was.run) {
@@ -294,9 +298,6 @@ func (t *topology) changeSince(former *topology, began clock.Instant) wire.Chang
 		p := cmp.Or(t.named(was.name), t.primaries[t.owners[was.middle()]])
 		successors[p] = true
 		isNew, isSame := !former.hasRun(p.run), strings.HasPrefix(was.run, wire.PrimaryRun(p.name, ""))
-		if isNew && (isSame || p.err != nil || p.report.id.WasReplica) { // any other new primary is that of a new shard
-			change.OnlyMovesSlots = false
-		}
 		var confirmed clock.Instant
 		after, text := began, " has left"
 		if was.teller != nil {

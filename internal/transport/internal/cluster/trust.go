@@ -258,7 +258,7 @@ func (m *member) Answer(call *node.Call, a node.Answer) {
 // if a key has moved to a new primary that has no slot yet, a renewal that finds the token there shows that it was not lost.
 func countsFromAnyServer(call *node.Call, reply wire.Value) bool {
 	if call.Class == node.Renew {
-		return call.Asks && wire.ReadRenewal(reply).Outcome == wire.Done
+		return call.Asks && (reply.Kind == wire.Nil || wire.ReadRenewal(reply).Outcome == wire.Done) // after a null, a restore renews
 	}
 	return call.Class == node.Release && reply.Kind != wire.Failure
 }
