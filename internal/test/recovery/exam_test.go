@@ -95,7 +95,8 @@ func useFreeKey(s *site, l *redlock.Locker, key string, kind []redlock.AcquireOp
 // out, and so are slots that have moved, which a Link still judges by their former owner. A slot that has moved to that
 // primary puts all stamps in doubt for up to 30 s.
 func commandsPerLock(s *site, l *redlock.Locker) (most int) {
-	mayLackStamps := s.Kind == fakesite.Cluster && slices.ContainsFunc(s.Servers, func(v *fakesite.Server) bool { return v.HadSlowDial.Load() })
+	hadSlowDial := func(v *fakesite.Server) bool { return v.HadSlowDial.Load() }
+	mayLackStamps := s.Kind == fakesite.Cluster && slices.ContainsFunc(s.Servers, hadSlowDial)
 	if mayLackStamps {
 		time.Sleep(31 * time.Second)
 	}

@@ -19,7 +19,7 @@ var refusedWritesControls = []control{
 	}}},
 	{name: "holds are restored among held locks", rule: LocksGoFirst, episode: "refused writes", mutations: []mutation{{
 		"internal/lock/lease/restore.go",
-		"case l.stage == kept:",
-		"case false:",
+		"case l.stage == kept &&",
+		"case false &&",
 	}}},
 }

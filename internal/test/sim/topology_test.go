@@ -37,7 +37,8 @@ func (s *seeds) runTopology(t *testing.T, seed int, kind fakesite.Kind) *Result 
 		Grant:       func() { r.Grants++ },
 	}
 	now := func() clock.Instant { return clock.At(time.Now(), 0) }
-	topology.Run(t, uint64(seed), kind, report, seam.WithChance(timedChance{}).(redlock.Option), seam.WithClocks(now, time.Now).(redlock.Option))
+	topology.Run(t, uint64(seed), kind, report,
+		seam.WithChance(timedChance{}).(redlock.Option), seam.WithClocks(now, time.Now).(redlock.Option))
 	r.Lasted = time.Since(r.log.begin)
 	return r
 }

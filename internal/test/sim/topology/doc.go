@@ -15,7 +15,7 @@
 // A holder whose key is flushed is judged as if a rival had got it ([FlushIsNoticed]).
 //
 // The exceptions are those of the manual, and exceptions.go names the entry for each. Locks are plain or fenced. Readers, permits,
-// failover clients and clocks that drift are left to the other parts of the simulator.
+// MinHold and clocks that drift are simulated only on plain servers, by package sim. Lockers here have URLs and the default guard.
 //
 // run.go has the course of a run, actors.go the processes, checker.go what is seen, and rules.go the verdicts. events.go draws the
 // events and has those of all set-ups, and cluster.go and sentinel.go have the others.

@@ -180,7 +180,6 @@ func (h *hold) isSoonAfter(l loss, at time.Time) bool {
 // may just have learned that another primary has restarted or failed over.
 func (c *checker) isSilentInAChange(h *hold, at time.Time) bool {
 	isRecentChange := func(l loss) bool {
-
 		isOwn := slices.ContainsFunc(h.hits, func(hit loss) bool { return hit.at.Equal(l.at) }) && h.moved.IsZero()
 		return l.cause != flushed && !isOwn && l.at.Before(at) && at.Sub(l.at) < discoveryPeriod+guardGrace
 	}

@@ -20,8 +20,8 @@
 //     for [maxLag].
 //   - Sentinels disagree. Otherwise the Set follows the majority of those that answer. Without a majority it keeps
 //     its primary, and if it has none yet, it refuses to connect. It also refuses while one Sentinel tells of a later failover
-//     in the last [maxLag]. While there are several addresses, it asks each
-//     server for its role and run_id, because two addresses may be one server.
+//     in the last [maxLag]. While there are several addresses, it asks each server for its role and run_id, because two
+//     addresses may be one server.
 //   - Sentinels restart with an old configuration, so the first answer on a connection is not a change. The Set follows
 //     such a majority at once if its config epoch is higher, or if its server says that it is a primary. But Sentinels
 //     with a lower epoch, or that have lost touch with all others, must insist for [maxLag], and for [maxDissent] if
