@@ -101,3 +101,23 @@ func TestALockOnItsWayToANewShardOutlastsTheFailoverOfAnotherShard(t *testing.T)
 		require.NoError(t, k.Err())
 	})
 }
+
+func TestTheOnlyPrimaryIsFollowedToAnAddressThatHasChangedHands(t *testing.T) {
+	world.Run(t, 0, func(t *testing.T, w *world.World) {
+		s := newSite(w, fakesite.Cluster, 1)
+		l, _ := setUp{kind: fakesite.Cluster, byURL: true}.open(s)
+		w.Hold(l, "held", time.Hour)
+		sh := s.Shards[0]
+		first, second := sh.Primary, sh.Replica
+		thaw := first.Freeze() // so that the Locker connects to the replica
+		time.Sleep(2 * time.Second)
+		s.Locked(func() { first.Name, second.Name = second.Name, first.Name })
+		s.SwapAddresses(first, second)
+		s.promote(sh, true)
+		thaw()
+		time.Sleep(2 * time.Second)
+		s.promote(sh, true)
+		time.Sleep(calm)
+		require.NoError(t, useFreeKeys(s, l))
+	})
+}

@@ -26,6 +26,7 @@ type process struct {
 	*redlock.Locker
 	run       *run
 	user      string
+	isFenced  bool
 	opened    time.Time
 	sentinels []*fakesite.Server // in its URL
 }
@@ -54,11 +55,10 @@ func (r *run) open(d dice, user string) *process {
 		urls = []string{"redis+cluster" + login + addrs[0] + "?" + url.Values{"addr": addrs[1:]}.Encode()}
 	}
 	options := append([]redlock.Option{redlock.WithLogger(slog.New(slog.DiscardHandler))}, r.options...)
-	isFenced := d.chance(4)
-	if isFenced {
+	if p.isFenced = d.chance(4); p.isFenced {
 		options = append(options, redlock.WithFencing())
 	}
-	r.log(user, "opens %v (fenced: %t)", urls, isFenced)
+	r.log(user, "opens %v (fenced: %t)", urls, p.isFenced)
 	var err error
 	if p.Locker, err = redlock.Open(urls, options...); err != nil {
 		panic(err)

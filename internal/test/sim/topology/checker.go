@@ -60,11 +60,13 @@ type hold struct {
 	isUninformed       bool        // and its process reached no Sentinel that knew them
 	hasLaggingSentinel bool        // and its only Sentinel was in touch with those
 	moved              time.Time   // when its slot last began or ceased to move; zero if it has not
+	exported           time.Time   // the same for any slot of its primary
 	hits               []loss      // that have concerned a server of its key
 	losses             []loss      // those after which its token was missing
 	away               []time.Time // the samples at which the holder lacked a quorum
 	unreached          []time.Time // those at which that was not just because a primary was rejoining
 	moving             []time.Time // those at which its slot was moving
+	degraded           []time.Time // those at which it did not reach some primary
 	impaired           []time.Time // those at which it lacked any server of the key
 }
 
@@ -187,6 +189,9 @@ func (c *checker) watch(ctx context.Context) {
 			if homes > 1 && c.run.site.Kind == fakesite.Cluster {
 				h.moving = append(h.moving, time.Now())
 			}
+			if slices.ContainsFunc(c.run.site.Primaries(), func(v *fakesite.Server) bool { return !v.IsReachedBy(h.process.user) }) {
+				h.degraded = append(h.degraded, time.Now())
+			}
 			if serving < homes {
 				h.impaired = append(h.impaired, time.Now())
 			}
@@ -205,13 +210,16 @@ func (c *checker) noteArrival(sh *fakesite.Shard) {
 	c.run.site.Locked(func() { c.arrivals[sh.Primary], c.arrivals[sh.Replica] = time.Now(), time.Now() })
 }
 
-// noteMove takes a range of slots that is moving.
-func (c *checker) noteMove(slots int) {
+// noteMove takes a range of slots that is moving away from a primary.
+func (c *checker) noteMove(slots int, from *fakesite.Server) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, h := range c.holds {
 		if h.isOpen() && fakesite.RangeOf(h.lock.Key()) == slots {
 			h.moved = time.Now()
+		}
+		if h.isOpen() && slices.Contains(c.run.site.HomesOf(h.lock.Key()), from) {
+			h.exported = time.Now()
 		}
 	}
 }

@@ -131,7 +131,7 @@ func (r *run) move(d dice, slots int, to *fakesite.Shard, longest time.Duration)
 	step(func() {
 		r.note("move of slots", "range %d from %s to %s", slots, from.Primary.Addr, to.Primary.Addr)
 		s.BeginMove(slots, to)
-		r.check.noteMove(slots)
+		r.check.noteMove(slots, from.Primary)
 		r.setFocus(to)
 	})
 	for range 1 + d.IntN(2) {
@@ -141,8 +141,8 @@ func (r *run) move(d dice, slots int, to *fakesite.Shard, longest time.Duration)
 	time.Sleep(d.between(time.Millisecond, longest))
 	step(func() {
 		r.lagMaps(d)
+		r.check.noteMove(slots, from.Primary)
 		s.EndMove(slots)
-		r.check.noteMove(slots)
 		r.step("range %d has moved", slots)
 	})
 }

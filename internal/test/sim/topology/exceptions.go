@@ -27,6 +27,8 @@ var exceptions = []exception{
 	{"safety.md, Held locks: a restore within 0.9 s saves the lock", []string{LocksLive}, (*checker).missesRestart},
 	{"limits.md, Failovers: the successor does not answer at once", []string{LocksLive}, (*checker).missesSuccessor},
 	{"limits.md, Failovers: its primary is silent, or its slot is moving", []string{LocksLive}, (*checker).isSilentInAChange},
+	{"sentinel-cluster.md: restarting a primary can cost its held locks", []string{LocksLive}, (*checker).restartsBesideSilentShard},
+	{"limits.md, Cluster: while a slot moves, some kinds of lock fail", []string{LocksLive}, (*checker).isFencedInAMove},
 }
 
 // exceptionFor returns the first exception that covers a holder, or nil.
@@ -98,19 +100,19 @@ func (*checker) isToldOfFlushAfterOutage(h *hold, at time.Time) bool {
 }
 
 // isFlushHidden reports whether the key's server has restarted or failed over before the holder could look. The holder then restores
-// its key, or finds it on a replica that has missed the flush. If the key has moved, a change of any primary makes the holder restore it.
+// its key, or finds it on a replica that has missed the flush. If its primary has moved keys, any primary's change makes it restore.
 func (c *checker) isFlushHidden(h *hold, at time.Time) bool {
 	flush, ok := h.flushBefore(at)
 	by, wasOutage := h.toldBy(flush)
 	changes := h.hits
-	if h.moved.Add(discoveryPeriod).After(flush.at) {
+	if h.exported.Add(discoveryPeriod).After(flush.at) {
 		changes = c.losses
 	}
 	if ok && c.isOfNewShard(h, flush) {
 		by = flush.at.Add(discoveryPeriod)
 	}
 	isFirst := func(l loss) bool {
-		isRestoreDue := l.at.After(flush.at) || wasOutage && flush.at.Sub(l.at) < guardGrace
+		isRestoreDue := l.at.After(flush.at) || (wasOutage || l.cause == failedOver) && flush.at.Sub(l.at) < guardGrace
 		return l.cause != flushed && l.at.Before(by) && isRestoreDue
 	}
 	return ok && slices.ContainsFunc(changes, isFirst)
@@ -162,6 +164,20 @@ func (*checker) missesRestart(h *hold, at time.Time) bool {
 	return slices.ContainsFunc(h.hits, func(l loss) bool {
 		return l.cause == restarted && timeIn(h.unreached, l.at, l.at.Add(guardGrace)) >= safeTime && h.isSoonAfter(l, at)
 	})
+}
+
+// restartsBesideSilentShard reports whether a Cluster's primary has restarted without the key while another was silent, which holds
+// up the restores for both.
+func (c *checker) restartsBesideSilentShard(h *hold, at time.Time) bool {
+	return c.run.site.Kind == fakesite.Cluster && slices.ContainsFunc(h.losses, func(l loss) bool {
+		return l.cause == restarted && at.Sub(l.at) < guardGrace && timeIn(h.degraded, l.at, at) > 0
+	})
+}
+
+// isFencedInAMove reports whether a fenced lock could not be renewed, because its slot was moving or its shard away for too long.
+func (*checker) isFencedInAMove(h *hold, at time.Time) bool {
+	moving := timeIn(h.moving, at.Add(-h.ttl), at)
+	return h.process.isFenced && moving > 0 && moving+timeIn(h.away, at.Add(-h.ttl), at) >= h.ttl*45/100
 }
 
 // missesSuccessor reports whether the key's server has failed over, and its successor has not answered the holder at once.

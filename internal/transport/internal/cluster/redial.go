@@ -27,7 +27,9 @@ func (q *topologyQuery) leaveWrongServers(t *topology) {
 		isWrongOwner := r.hasAnswered && m.isOwner.Load() && (r.id.Role == wire.Replica || t.has(func(p *primary) bool {
 			return p.member == m && (p.err == errTwin || m.isSuspect.Load() && q.isDeposed(p))
 		}))
-		if isWrongOwner || r.err == errStranger || r.err == errNoSlots {
+		// If the only primary fails over to an address whose socket is older than its name, no topology makes that member an owner.
+		isReplicaOfItsAddress := r.id.Role == wire.Replica && len(rangesOf(r.slots, m.addr)) > 0
+		if isWrongOwner || isReplicaOfItsAddress || r.err == errStranger || r.err == errNoSlots {
 			m.redial(r.via)
 		}
 	}
