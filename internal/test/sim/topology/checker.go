@@ -101,8 +101,9 @@ func (c *checker) grant(p *process, k *redlock.Lock, ttl time.Duration) *hold {
 	if !c.isStored(h) { // it was lost on its way, or a former primary has granted it
 		h.isStray, h.isUninformed = true, p.sentinels != nil && !p.hearsOfFailover()
 		h.hasLaggingSentinel = len(p.sentinels) == 1 && slices.Contains(c.run.voters(), p.sentinels[0])
+		isOnFormer := c.isOnFormerPrimary(h)
 		for _, l := range slices.Backward(c.losses) {
-			if len(h.losses) == 0 && (l.cause != flushed || time.Since(l.at) < timeToStop) {
+			if len(h.losses) == 0 && (l.cause != flushed || time.Since(l.at) < timeToStop && !isOnFormer) {
 				c.auditHold(h, l)
 			}
 		}
@@ -142,6 +143,16 @@ func (c *checker) isStored(h *hold) bool {
 		}
 	}
 	return 2*storing > len(homes) || storing > 0 && c.run.site.Kind == fakesite.Cluster
+}
+
+func (c *checker) isOnFormerPrimary(h *hold) bool {
+	var formers []*fakesite.Server
+	c.run.site.Locked(func() {
+		for _, sh := range c.run.site.Shards {
+			formers = append(formers, sh.Replica)
+		}
+	})
+	return slices.ContainsFunc(formers, func(v *fakesite.Server) bool { return v.Value(h.lock.Key()) == h.token })
 }
 
 // audit follows each event that may have taken keys from these servers.
@@ -189,10 +200,11 @@ func (c *checker) watch(ctx context.Context) {
 			if homes > 1 && c.run.site.Kind == fakesite.Cluster {
 				h.moving = append(h.moving, time.Now())
 			}
-			if slices.ContainsFunc(c.run.site.Primaries(), func(v *fakesite.Server) bool { return !v.IsReachedBy(h.process.user) }) {
+			isDegraded := slices.ContainsFunc(c.run.site.Primaries(), func(v *fakesite.Server) bool { return !v.IsReachedBy(h.process.user) })
+			if isDegraded {
 				h.degraded = append(h.degraded, time.Now())
 			}
-			if serving < homes {
+			if serving < homes || isDegraded && !h.moved.IsZero() { // the former owner may have to show it the way
 				h.impaired = append(h.impaired, time.Now())
 			}
 			if 2*serving <= homes {

@@ -23,6 +23,7 @@ var exceptions = []exception{
 	{"safety.md, Flushes: a restart or failover comes first", []string{OneHolder, ResultIsTrue}, (*checker).isFlushHidden},
 	{"safety.md, Flushes: the key has moved to a Cluster's new shard", []string{OneHolder}, (*checker).isFlushOfNewShard},
 	{"limits.md, The usual causes: a former primary that stays up", []string{OneHolder, ResultIsTrue}, (*checker).hasUninformedRival},
+	{"limits.md, The usual causes: its holder has exited", []string{OneHolder}, (*checker).hasLeftWithStrayLock},
 	{"limits.md, Failovers: a Locker can miss two quick failovers", []string{OneHolder, ResultIsTrue}, (*checker).hasRivalThatMissedReturn},
 	{"safety.md, Held locks: a restore within 0.9 s saves the lock", []string{LocksLive}, (*checker).missesRestart},
 	{"limits.md, Failovers: the successor does not answer at once", []string{LocksLive}, (*checker).missesSuccessor},
@@ -112,7 +113,7 @@ func (c *checker) isFlushHidden(h *hold, at time.Time) bool {
 		by = flush.at.Add(discoveryPeriod)
 	}
 	isFirst := func(l loss) bool {
-		isRestoreDue := l.at.After(flush.at) || (wasOutage || l.cause == failedOver) && flush.at.Sub(l.at) < guardGrace
+		isRestoreDue := flush.at.Sub(l.at) < timeToStop || (wasOutage || l.cause == failedOver) && flush.at.Sub(l.at) < guardGrace
 		return l.cause != flushed && l.at.Before(by) && isRestoreDue
 	}
 	return ok && slices.ContainsFunc(changes, isFirst)
@@ -133,6 +134,12 @@ func (*checker) hasUninformedRival(h *hold, at time.Time) bool {
 	rival := h.rivalAt(at)
 	isRecent := func(l loss) bool { return l.cause == failedOver && at.Sub(l.at) <= helloPeriod }
 	return rival != nil && rival.isUninformed && (rival.hasLaggingSentinel || slices.ContainsFunc(rival.losses, isRecent))
+}
+
+// hasLeftWithStrayLock reports whether a process has got its lock from the former primary, which its only Sentinel still named, and
+// has exited.
+func (*checker) hasLeftWithStrayLock(h *hold, _ time.Time) bool {
+	return h.hasLeft && h.isUninformed && h.hasLaggingSentinel
 }
 
 // rivalAt returns the rival that has got the key at an instant, or nil.
