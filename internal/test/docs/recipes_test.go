@@ -167,7 +167,10 @@ func asCluster(t *testing.T, shards redlocktest.Set) *redlock.Locker {
 	})
 	locker, err := redlock.New([]redis.UniversalClient{client})
 	require.NoError(t, err)
-	t.Cleanup(func() { assert.NoError(t, errors.Join(locker.Close(), client.Close())) })
+	t.Cleanup(func() {
+		assert.NoError(t, errors.Join(locker.Close(), client.Close()))
+		time.Sleep(time.Second) // a goroutine of go-redis rests after each reload of the slots, and must end before the bubble
+	})
 	return locker
 }
 

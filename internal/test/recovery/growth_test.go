@@ -121,3 +121,22 @@ func TestTheOnlyPrimaryIsFollowedToAnAddressThatHasChangedHands(t *testing.T) {
 		require.NoError(t, useFreeKeys(s, l))
 	})
 }
+
+func TestAReleaseIsRepeatedSlowlyWhileItsSlotMovesToAServerThatIsDown(t *testing.T) {
+	world.Run(t, 0, func(t *testing.T, w *world.World) {
+		s := newSite(w, fakesite.Cluster, 3)
+		l, _ := setUp{kind: fakesite.Cluster, byURL: true}.open(s)
+		k, added := w.Hold(l, fakesite.KeyIn(0, "job"), time.Hour), s.AddShard()
+		s.BeginMove(0, added)
+		s.MoveKeys(0, 1)
+		added.Primary.Crash()
+		require.ErrorIs(t, k.Release(t.Context()), redlock.ErrNoQuorum)
+		before := s.Commands.Load()
+		time.Sleep(time.Second)
+		require.Less(t, s.Commands.Load()-before, int64(100))
+
+		added.Primary.Boot(true)
+		time.Sleep(calm)
+		require.Empty(t, added.Primary.Value(k.Key()))
+	})
+}

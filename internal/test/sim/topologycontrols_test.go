@@ -9,50 +9,46 @@ var topologyControls = []control{
 		"n.Redial()",
 		"",
 	}}},
-	{name: "a reading before the restore counts", rule: LocksLive, episode: "cluster", mutations: []mutation{{
+	{name: "a reading before the restore counts", rule: LocksLive, episode: "cluster", from: 54, mutations: []mutation{{
 		"internal/lock/lease/flush.go",
 		"isMissing && l.mayPrecedeRestore(i, asked):",
 		"false && l.mayPrecedeRestore(i, asked):",
 	}}},
-	{name: "a flush just after a change is ignored", rule: FlushIsNoticed, episode: "cluster", mutations: []mutation{{
+	{name: "a flush just after a change is ignored", rule: FlushIsNoticed, episode: "cluster", from: 82, mutations: []mutation{{
 		"internal/lock/lease/flush.go",
 		"case !r.Answered, isMissing",
 		"case l.nodes.Now().Since(l.nodes.Guard.Identity(i).Started) < 2*time.Second:\ncase !r.Answered, isMissing",
 	}}},
-	{name: "a flush in an outage is forgotten", rule: FlushIsNoticed, episode: "cluster", mutations: []mutation{{
+	{name: "a flush in an outage is forgotten", rule: FlushIsNoticed, episode: "cluster", from: 73, mutations: []mutation{{
 		"internal/lock/lease/flush.go",
 		"for pause := firstCheckPause; t.sleep(pause);",
 		"end := t.nodes.Now().Add(2 * time.Second)\ndefer t.unsettled.take()\ndefer t.unsettled.take()\n" +
 			"for pause := firstCheckPause; !end.Over(t.nodes.Now()) && t.sleep(pause);",
 	}}},
-	{name: "keys are restored when a shard joins", rule: FlushIsNoticed, episode: "cluster", mutations: []mutation{{
+	{name: "keys are restored when a shard joins", rule: FlushIsNoticed, episode: "cluster", from: 122, mutations: []mutation{{
 		"internal/lock/guard/age.go",
 		"return run >= n.base",
 		"return false",
 	}}},
-	{name: "a primary's own address is believed", rule: FreeIsGranted, episode: "cluster", mutations: []mutation{{
+	{name: "a primary's own address is believed", rule: FreeIsGranted, episode: "cluster", from: 68, mutations: []mutation{{
 		clusterDir + "slots.go",
 		"if favoured != other &&",
 		"if false &&",
 	}}},
-	{name: "a member takes any run", rule: OneHolder, episode: "cluster", mutations: []mutation{{
+	{name: "a member takes any run", rule: OneHolder, episode: "cluster", from: 107, mutations: []mutation{{
 		clusterDir + "trust.go",
 		"t.reported = reported\n",
 		"t.reported = reported\nif t.accepted.isSet {\nt.accepted = reported\n}\n",
 	}}},
-	{name: "MOVED is followed without a discovery", rule: OneHolder, episode: "cluster", mutations: []mutation{{
+	{name: "MOVED starts no discovery", rule: FreeIsGranted, episode: "cluster", mutations: []mutation{{
 		clusterDir + "detour.go",
-		"case !d.to.IsAsk && !isCovered:",
-		"case !d.to.IsAsk && !isCovered && (target == nil || !target.Admits()):",
+		"case !ok ||",
+		"case !ok || !to.IsAsk ||",
 	}}},
-	{name: "a server without slots gets acquires", rule: OneHolder, episode: "cluster", mutations: []mutation{{
+	{name: "ASK is not followed", rule: LocksLive, episode: "cluster", mutations: []mutation{{
 		clusterDir + "detour.go",
-		"case d.Class == node.Acquire: //",
-		"case false: //",
-	}, {
-		clusterDir + "trust.go",
-		"isAdmitted := m.Admits()",
-		"isAdmitted := m.Admits() || call.Asks",
+		"case !ok ||",
+		"case !ok || to.IsAsk ||",
 	}}},
 	{name: "silent Sentinels are ignored", rule: OneHolder, episode: "sentinel", mutations: []mutation{{
 		"internal/transport/internal/sentinel/conn.go",

@@ -95,6 +95,7 @@ type Answer struct {
 	Via    Link       // zero unless a member of a Cluster has brought the reply
 
 	Intercepted bool // Err is about this call and not about the node, and the hook is likely to stop the call again
+	Redirected  bool // a Cluster has sent the command on to another server, so Err says nothing about this one
 }
 
 // ErrBroken is in the error of a call whose connection ended while the node stayed up. It says nothing

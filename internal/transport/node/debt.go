@@ -179,9 +179,13 @@ func (p *payment) Take(*Call) (wire.Command, bool) {
 func (p *payment) Answer(_ *Call, a Answer) {
 	if !p.debt.courtesy {
 		p.debt.Intercepted = a.Intercepted
-		p.node.settle(p.debt, a.Err == nil || a.Intercepted, a.Reply.Err() != nil || a.Intercepted)
+		p.node.settle(p.debt, a.Err == nil || a.isTurnedAway(), a.Reply.Err() != nil || a.isTurnedAway())
 	}
 }
+
+// isTurnedAway reports whether a payment has failed although its node is up, so that only a pause keeps it from failing again at
+// once. That happens while a slot moves to a server that is down.
+func (a *Answer) isTurnedAway() bool { return a.Intercepted || a.Redirected && a.Err != nil }
 
 // settle records the result of a payment. If the server refuses it, it may still be loading its
 // data, with the key among them. So the debt stays until the key has expired.
@@ -232,7 +236,7 @@ func (p *holdPayment) Answer(c *Call, a Answer) {
 	if p.isTaken {
 		p.debt.Hold.Answer(c, a)
 	}
-	p.end(a.Err == nil || a.Intercepted)
+	p.end(a.Err == nil || a.isTurnedAway())
 }
 
 func (p *holdPayment) end(answered bool) {

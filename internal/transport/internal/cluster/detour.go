@@ -75,6 +75,7 @@ func (d *detour) Take(*node.Call) (cmd wire.Command, wanted bool) {
 
 // Answer passes the answer on.
 func (d *detour) Answer(_ *node.Call, a node.Answer) {
+	a.Redirected = d.from != nil
 	if d.answers == nil {
 		d.origin.Owner.Answer(d.origin, a)
 		return
