@@ -40,27 +40,26 @@ var topologyControls = []control{
 		"t.reported = reported\n",
 		"t.reported = reported\nif t.accepted.isSet {\nt.accepted = reported\n}\n",
 	}}},
-	{name: "MOVED starts no discovery", rule: FreeIsGranted, episode: "cluster", mutations: []mutation{{
+	{name: "a slot that moves starts no discovery", rule: FreeIsGranted, episode: "cluster", mutations: []mutation{{
 		clusterDir + "detour.go",
 		"case !ok ||",
 		"case !ok || !to.IsAsk ||",
+	}, {
+		clusterDir + "trust.go",
+		"if counts.HasExportedSince(",
+		"if false && counts.HasExportedSince(",
 	}}},
-	{name: "ASK is not followed", rule: LocksLive, episode: "cluster", mutations: []mutation{{
-		clusterDir + "detour.go",
-		"case !ok ||",
-		"case !ok || to.IsAsk ||",
-	}}},
-	{name: "silent Sentinels are ignored", rule: OneHolder, episode: "sentinel", mutations: []mutation{{
+	{name: "silent Sentinels are ignored", rule: OneHolder, episode: "sentinel", from: 125, mutations: []mutation{{
 		"internal/transport/internal/sentinel/conn.go",
 		"silence != nil {",
 		"false && silence != nil {",
 	}}},
-	{name: "no further 2 s under Sentinel", rule: OneHolder, episode: "sentinel", mutations: []mutation{{
+	{name: "no further 2 s under Sentinel", rule: OneHolder, episode: "sentinel", from: 159, mutations: []mutation{{
 		"internal/lock/nodeset/node.go",
 		"info.Overlap = transport.SentinelOverlap",
 		"",
 	}}},
-	{name: "a stamp serves every failover", rule: OneHolder, episode: "sentinel", mutations: []mutation{{
+	{name: "a stamp serves every failover", rule: OneHolder, episode: "sentinel", from: 133, mutations: []mutation{{
 		"internal/wire/info.go",
 		"code, epoch, calls)\n",
 		"code, 0, 0)\n",

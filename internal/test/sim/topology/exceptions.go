@@ -169,7 +169,11 @@ func (c *checker) hasRivalThatMissedReturn(h *hold, at time.Time) bool {
 func (*checker) missesRestart(h *hold, at time.Time) bool {
 	const safeTime = 900*time.Millisecond - samplePeriod
 	return slices.ContainsFunc(h.hits, func(l loss) bool {
-		return l.cause == restarted && timeIn(h.unreached, l.at, l.at.Add(guardGrace)) >= safeTime && h.isSoonAfter(l, at)
+		isRepeated := slices.ContainsFunc(h.hits, func(next loss) bool { // so soon that the server has hardly served keys in between
+			return next.cause == restarted && next.at.After(l.at) && timeIn(h.away, l.at, next.at) >= next.at.Sub(l.at)-2*samplePeriod
+		})
+		isLate := isRepeated || timeIn(h.unreached, l.at, l.at.Add(guardGrace)) >= safeTime
+		return l.cause == restarted && isLate && h.isSoonAfter(l, at)
 	})
 }
 
