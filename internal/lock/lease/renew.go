@@ -92,9 +92,14 @@ func (l *Lease) renew(ctx context.Context, ttl, patience time.Duration) Renewal 
 	begin := l.nodes.Now()
 	by, end := l.nodes.Deadline(begin, l.nodes.TimeoutFor(ttl)), l.nodes.Deadline(begin, patience)
 	e := l.tryRenewal(ctx, ttl, by)
-	for pause := leastPause; e.awaitRetry(ctx, pause, end); pause = min(2*pause, mostPause) {
+	// A busy process stretches the pulse, but not the validity that the patience must spare.
+	for pause := leastPause; l.nodes.Now().Since(begin) < patience && e.awaitRetry(ctx, pause, end); pause = min(2*pause, mostPause) {
 		by.At = min(l.nodes.Pulse.Now()+by.Timeout, end.At)
-		e = l.tryRenewal(ctx, ttl, by)
+		next := l.tryRenewal(ctx, ttl, by)
+		// The end of the patience can cut the last try short. Its timeout would hide why the tries before it have failed.
+		if isCutShort := !next.round.Won() && l.nodes.Left(end) <= 0 && ctx.Err() == nil && l.Err() == nil; !isCutShort {
+			e = next
+		}
 	}
 
 	l.mu.Lock()

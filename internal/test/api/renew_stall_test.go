@@ -175,3 +175,24 @@ func TestRenewSparesTheOnlyNodeThatIsUp(t *testing.T) {
 		require.LessOrEqual(t, len(w.Nodes[0].Commands(" extend ")), 20)
 	})
 }
+
+func TestRenewNamesTheCauseOfItsFailureAlthoughItsLastTryIsCutShort(t *testing.T) {
+	for delay := 100 * time.Millisecond; delay < 200*time.Millisecond; delay += 20 * time.Millisecond { // of the last try's phase
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			k := w.Hold(w.Open(), "orders", time.Minute)
+			w.Nodes[0].Delay(delay)
+			w.Nodes[0].FailPrefix("EVALSHA", "ERR out of order")
+			require.ErrorContains(t, k.Renew(t.Context(), time.Minute), "out of order")
+		})
+	}
+}
+
+func TestRenewStopsTryingInRealTimeInABusyProcess(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		p := newProcess(w)
+		k := w.Hold(p.openSockets(), "orders", time.Minute)
+		w.Nodes[0].FailPrefix("EVALSHA", "ERR out of order")
+		p.setWait(100 * time.Millisecond)
+		require.Less(t, timeToFail(t, func() error { return k.Renew(t.Context(), 10*time.Second) }), 4*time.Second)
+	})
+}
