@@ -15,9 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 	"github.com/redlock-go/redlock/internal/test/redistest"
-	"github.com/redlock-go/redlock/internal/test/roletest"
 )
 
 // leftBehind is a run whose command has ended, and has left a daemon and a worker.

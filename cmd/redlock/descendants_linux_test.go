@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/internal/test/need"
-	"github.com/redlock-go/redlock/internal/test/roletest"
 )
 
 // hidden runs a program as "su -" does, with a session and an environment of its own. It needs no root.

@@ -14,10 +14,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	longtests "github.com/redlock-go/redlock/internal/test/long" // the package has a constant named long
 	"github.com/redlock-go/redlock/internal/test/need"
 	"github.com/redlock-go/redlock/internal/test/redistest"
-	"github.com/redlock-go/redlock/internal/test/roletest"
 )
 
 func TestIntactLineOfAnErrorCanBePastedWithTLSAndARestrictedUser(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 	"github.com/redlock-go/redlock/internal/test/need"
-	"github.com/redlock-go/redlock/internal/test/roletest"
 )
 
 // tree is a shell line for three processes, one below the other, that ignore TERM; each writes its

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/internal/test/need"
-	"github.com/redlock-go/redlock/internal/test/roletest"
 )
 
 const stoppedToo = "the processes that it started were stopped too"

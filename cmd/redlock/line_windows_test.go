@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child"
-	"github.com/redlock-go/redlock/internal/test/roletest"
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 )
 
 func init() {

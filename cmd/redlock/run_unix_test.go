@@ -25,9 +25,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child"
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 	"github.com/redlock-go/redlock/internal/test/redistest"
-	"github.com/redlock-go/redlock/internal/test/roletest"
 )
 
 func TestRunOfAFileThatCannotBeExecutedSaysSo(t *testing.T) {

@@ -10,10 +10,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 	longtests "github.com/redlock-go/redlock/internal/test/long" // the package has a constant named long
 	"github.com/redlock-go/redlock/internal/test/redistest"
-	"github.com/redlock-go/redlock/internal/test/roletest"
 )
 
 // forkingWorker has a task that ends with a line of input, and a helper that it forgets. It says which signals it gets.

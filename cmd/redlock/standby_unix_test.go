@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	longtests "github.com/redlock-go/redlock/internal/test/long" // the package has a constant named long
 	"github.com/redlock-go/redlock/internal/test/redistest"
-	"github.com/redlock-go/redlock/internal/test/roletest"
 )
 
 func TestStandbyOutlivesReloadSignalsAndTakesOver(t *testing.T) {

@@ -13,7 +13,6 @@
 //	fakenode        nodes in memory with faults; luascript runs their scripts
 //	fakesite        such nodes as a Cluster or a Sentinel set
 //	redistest       real servers, Sentinel sets and Clusters to start, secure, pause and kill
-//	roletest        lets a test program play the commands that redlock run starts
 //	resp, hook      the server's side of the protocol; a go-redis hook from a function
 //	dns, tempfile   a name server in memory; files that end with a test
 //	printing        prints a value while it is in use

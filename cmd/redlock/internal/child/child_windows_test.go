@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlock-go/redlock/internal/test/roletest"
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 )
 
 func init() {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/test/roletest"
 )
 
 func TestKeeperThatReadsLateKeepsTheDeadline(t *testing.T) {

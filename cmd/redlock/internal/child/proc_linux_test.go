@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlock-go/redlock/internal/test/roletest"
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 )
 
 // isIsolated reports whether the test has its own mount namespace. If not, it first runs the test again in one, with

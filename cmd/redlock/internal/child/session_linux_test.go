@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/redlock-go/redlock/internal/test/roletest"
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 )
 
 func init() {

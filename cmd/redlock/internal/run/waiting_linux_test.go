@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 	"github.com/redlock-go/redlock/internal/test/need"
-	"github.com/redlock-go/redlock/internal/test/roletest"
 )
 
 func init() {
