@@ -12,6 +12,8 @@ import (
 )
 
 // To use this test in your module, change the package's name, and run go mod tidy && go test.
+//
+// When the nodes stop, the lock stays valid for the rest of its TTL. So your work must take longer than that to see a loss.
 func TestWorkStopsWhenTheLockIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes := redlocktest.Nodes(t, 3)

@@ -15,6 +15,9 @@ waits for up to 20 s.
 Running the script again keeps the password, the license and the data, and restarts only nodes whose settings change,
 one at a time. If a folder, service, firewall rule or config is in the way, the script stops before it changes anything.
 
+After a reboot, wait for the node before you reboot the next machine. After a power cut, zeros at the end of a node's
+append-only file can keep it down. Then run "memurai-check-aof --fix" on the manifest in its folder appendonlydir.
+
 .PARAMETER Nodes
 All nodes as host:port, the same list on every machine. Without it, you get a trial with three nodes on 127.0.0.1.
 
