@@ -1,6 +1,7 @@
 package address
 
 import (
+	"cmp"
 	"context"
 	"net"
 
@@ -101,11 +102,7 @@ func identify(ctx context.Context, o redis.Options, addr string) sentinel.Server
 	if err != nil && !wire.IsLasting(err) {
 		return sentinel.Server{}
 	}
-	server := sentinel.Server{Role: sentinel.Primary, RunID: wire.RunOf(info)}
-	if wire.RoleOf(info) == wire.Replica {
-		server.Role = sentinel.Replica
-	}
-	return server
+	return sentinel.Server{Role: cmp.Or(wire.RoleOf(info), wire.Primary), RunID: wire.RunOf(info)}
 }
 
 // NewClient returns a client for the node. The caller closes it. The client of a Sentinel set asks for the primary only

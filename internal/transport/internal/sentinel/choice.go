@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // The callers of the Set's methods in this file hold s.mu.
@@ -132,16 +133,16 @@ func (s *Set) review() {
 func (s *Set) yieldsToRival(t *term) bool {
 	votes, theirs := s.support(t.rival)
 	lasted := clock.Now().Since(t.rivalSince)
-	role, works := s.servers.role(t.rival), s.servers.role(t.addr) == Primary
+	role, works := s.servers.role(t.rival), s.servers.role(t.addr) == wire.Primary
 	switch {
 	case theirs.isAheadOf(t.known):
 		return true
-	case role == Primary && !works && s.servers.wasProbed(t.addr):
+	case role == wire.Primary && !works && s.servers.wasProbed(t.addr):
 		return true
-	case role == Replica && works:
+	case role == wire.Replica && works:
 		return false
 	case !theirs.isBehind(t.known):
-		return role == Primary || lasted >= maxLag
+		return role == wire.Primary || lasted >= maxLag
 	}
 	areMost := 2*max(votes, 1+theirs.heard) > max(len(s.given), 1+t.known.heard)
 	// The rival's Sentinels look out of date. But if they are a majority of all Sentinels, or the current primary does not

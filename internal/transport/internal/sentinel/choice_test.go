@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // The URL has one of three Sentinels. It names the primary a, and on its next connection b.
@@ -13,23 +15,23 @@ func TestSetWeighsTheFirstAnswerOnANewConnection(t *testing.T) {
 	for name, c := range map[string]struct {
 		epoch           string // it was 3, if the user may ask
 		alone, discreet bool
-		a, b            Role
+		a, b            wire.Role
 		leavesAfter     time.Duration
 	}{
-		"failover":                                       {epoch: "4", a: Primary, b: Primary},
-		"failover to a server out of reach":              {epoch: "4", alone: true, a: Primary, b: Silent},
-		"failover without epochs":                        {a: Primary, b: Primary},
-		"failover with the fewest rights":                {discreet: true, a: Primary, b: Primary},
-		"replica":                                        {epoch: "0", a: Primary, b: Replica, leavesAfter: never},
-		"replica with the fewest rights":                 {discreet: true, a: Primary, b: Replica, leavesAfter: never},
-		"dead server":                                    {epoch: "0", alone: true, a: Primary, b: Silent, leavesAfter: maxDissent},
-		"dead server with the fewest rights":             {discreet: true, a: Primary, b: Silent, leavesAfter: maxLag},
-		"former primary":                                 {epoch: "0", alone: true, a: Primary, b: Primary, leavesAfter: maxDissent},
-		"former primary without epochs":                  {alone: true, a: Primary, b: Primary, leavesAfter: maxDissent},
-		"rebuilt set":                                    {epoch: "0", a: Primary, b: Primary, leavesAfter: maxLag},
-		"rebuilt smaller set":                            {epoch: "0", alone: true, a: Silent, b: Primary},
-		"rebuilt set with the former primary as replica": {epoch: "0", alone: true, a: Replica, b: Primary},
-		"rebuilt set that is out of reach":               {epoch: "0", alone: true, a: Silent, b: Silent, leavesAfter: maxLag},
+		"failover":                              {epoch: "4", a: wire.Primary, b: wire.Primary},
+		"failover to a server out of reach":     {epoch: "4", alone: true, a: wire.Primary, b: wire.Untold},
+		"failover without epochs":               {a: wire.Primary, b: wire.Primary},
+		"failover with the fewest rights":       {discreet: true, a: wire.Primary, b: wire.Primary},
+		"replica":                               {epoch: "0", a: wire.Primary, b: wire.Replica, leavesAfter: never},
+		"replica with the fewest rights":        {discreet: true, a: wire.Primary, b: wire.Replica, leavesAfter: never},
+		"dead server":                           {epoch: "0", alone: true, a: wire.Primary, b: wire.Untold, leavesAfter: maxDissent},
+		"dead server with the fewest rights":    {discreet: true, a: wire.Primary, b: wire.Untold, leavesAfter: maxLag},
+		"former primary":                        {epoch: "0", alone: true, a: wire.Primary, b: wire.Primary, leavesAfter: maxDissent},
+		"former primary without epochs":         {alone: true, a: wire.Primary, b: wire.Primary, leavesAfter: maxDissent},
+		"rebuilt set":                           {epoch: "0", a: wire.Primary, b: wire.Primary, leavesAfter: maxLag},
+		"rebuilt smaller set":                   {epoch: "0", alone: true, a: wire.Untold, b: wire.Primary},
+		"rebuilt set, former primary a replica": {epoch: "0", alone: true, a: wire.Replica, b: wire.Primary},
+		"rebuilt set that is out of reach":      {epoch: "0", alone: true, a: wire.Untold, b: wire.Untold, leavesAfter: maxLag},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 1, allNameA, func(w *world) {
@@ -48,7 +50,7 @@ func TestSetWeighsTheFirstAnswerOnANewConnection(t *testing.T) {
 					return
 				}
 				begin, worked := time.Now(), use(conn, never)
-				if mayBeSuccessor := c.epoch == "" && c.b != Replica; mayBeSuccessor {
+				if mayBeSuccessor := c.epoch == "" && c.b != wire.Replica; mayBeSuccessor {
 					require.Less(w.t, worked, maxSilence)
 					for time.Since(begin) < never && conn.(*primaryConn).term.ctx.Err() == nil {
 						_, _ = w.Primary(w.t.Context())
@@ -83,7 +85,7 @@ func TestSentinelThatKeepsRestartingDoesNotUndoAFailover(t *testing.T) {
 
 func TestTwoSpellingsOfThePrimaryCountAsOneServer(t *testing.T) {
 	inWorld(t, 2, []string{"a", "alias"}, func(w *world) {
-		w.setServer("alias", Server{Primary, "a:1"})
+		w.setServer("alias", Server{wire.Primary, "a:1"})
 		conn := w.connect("a")
 		w.setServer("a", Server{})
 		w.setServer("alias", Server{})

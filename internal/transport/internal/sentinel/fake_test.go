@@ -106,7 +106,7 @@ func (w *world) identify(_ context.Context, addr string) Server {
 	if server, ok := w.servers[addr]; ok {
 		return server
 	}
-	return Server{Primary, addr}
+	return Server{wire.Primary, addr}
 }
 
 func (w *world) setServer(host string, server Server) {

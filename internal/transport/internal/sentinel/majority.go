@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // In a partition, the side with most Sentinels promotes a replica, while the former primary goes on taking writes, and the
@@ -63,7 +64,7 @@ func (s *Set) mayNameSuccessor(m *member) bool {
 		return m.view.isAheadOf(t.known)
 	}
 	lags := !s.lagsUntil.Over(m.asked)
-	return !lags && s.servers.role(m.named) != Replica
+	return !lags && s.servers.role(m.named) != wire.Replica
 }
 
 // peersToReach returns how many peers a Sentinel of the URL must reach for its own answer to count. That cannot be half of its

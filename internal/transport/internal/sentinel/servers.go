@@ -6,22 +6,13 @@ import (
 	"maps"
 
 	"github.com/redlock-go/redlock/internal/clock"
-)
-
-// Role is what a server says that it is.
-type Role int
-
-// These are the roles.
-const (
-	Silent  Role = iota // the server has not answered
-	Primary             // a server that refuses to tell its role also counts as a primary
-	Replica
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Server is what a server says about itself.
 type Server struct {
-	Role  Role
-	RunID string // "" if the server has not reported its run_id
+	Role  wire.Role // Untold if the server has not answered; one that refuses to tell its role counts as a primary
+	RunID string    // "" if the server has not reported its run_id
 }
 
 // servers has what the server at each address last said about itself. It is empty unless the Sentinels disagree about the primary.
@@ -33,11 +24,11 @@ type probe struct {
 	open   bool          // the server is being asked now
 }
 
-func (s servers) role(addr string) Role {
+func (s servers) role(addr string) wire.Role {
 	if p := s[addr]; p != nil {
 		return p.Role
 	}
-	return Silent
+	return wire.Untold
 }
 
 func (s servers) wasProbed(addr string) bool { return s[addr] != nil && !s[addr].open }

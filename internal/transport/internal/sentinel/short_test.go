@@ -116,14 +116,14 @@ func TestAFirstAnswerThatNamesAnotherServerCountsOnlyIfThatIsNoSuccessor(t *test
 		b            Server
 		counts       bool
 	}{
-		"a higher epoch":          {"1", "2", Server{Primary, "b"}, false},
-		"a lower epoch":           {"1", "0", Server{Primary, "b"}, true},
-		"no epochs":               {"", "", Server{Primary, "b"}, false},
-		"only our epoch":          {"1", "", Server{Primary, "b"}, false},
-		"only its epoch":          {"", "2", Server{Primary, "b"}, false},
+		"a higher epoch":          {"1", "2", Server{wire.Primary, "b"}, false},
+		"a lower epoch":           {"1", "0", Server{wire.Primary, "b"}, true},
+		"no epochs":               {"", "", Server{wire.Primary, "b"}, false},
+		"only our epoch":          {"1", "", Server{wire.Primary, "b"}, false},
+		"only its epoch":          {"", "2", Server{wire.Primary, "b"}, false},
 		"a server out of reach":   {"", "", Server{}, false},
-		"a replica":               {"", "", Server{Replica, "b"}, true},
-		"another name of our own": {"", "", Server{Primary, "a:1"}, true},
+		"a replica":               {"", "", Server{wire.Replica, "b"}, true},
+		"another name of our own": {"", "", Server{wire.Primary, "a:1"}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 5, setOf(5), func(w *world) {
