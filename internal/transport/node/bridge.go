@@ -29,7 +29,6 @@ import (
 type bridge struct {
 	conn     *conn
 	client   *opaque.Client
-	link     *opaque.Link
 	suspects *suspects
 	ctx      context.Context // of its pipelines; it ends with the connection
 	cancel   context.CancelFunc
@@ -64,12 +63,12 @@ const promptRefusal = 20 * time.Millisecond
 
 // connectThroughClient greets the server, and returns a connection over a new bridge.
 func (n *Node) connectThroughClient(ctx context.Context, isOverdue bool) (*conn, error) {
-	link, err := n.client.Connect(ctx, n, isOverdue)
+	greeting, err := n.client.Connect(ctx, n, isOverdue)
 	if err != nil {
 		return nil, err
 	}
-	c := newConn(n, link.Greeting, new(handshake.Login))
-	c.bridge = &bridge{conn: c, client: n.client, link: link, suspects: &n.suspects, carriers: make(chan *batch)}
+	c := newConn(n, greeting, new(handshake.Login))
+	c.bridge = &bridge{conn: c, client: n.client, suspects: &n.suspects, carriers: make(chan *batch)}
 	c.bridge.ctx, c.bridge.cancel = context.WithCancel(context.Background())
 	c.out.keepsArgs, c.out.divert = true, c.bridge.divert
 	return c, nil
@@ -106,7 +105,7 @@ func (br *bridge) exchange(ctx context.Context, b *batch) outcome {
 	if calls == 1 && len(b.callers) == 1 {
 		b.callers[0].IsLender = true
 	}
-	replies, err := br.link.Send(ctx, b.commands, b.callers)
+	replies, err := br.client.Send(ctx, b.commands, b.callers)
 	if at := br.abandonedAt.Load(); at != nil {
 		br.conn.node.undo(b.keys, *at)
 	}

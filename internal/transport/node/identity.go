@@ -213,7 +213,7 @@ func (c *conn) meetAgain(id wire.Identity, asked clock.Instant) {
 // socket, they are queued one after the other, and fail if the connection ends meanwhile.
 func (c *conn) askServer(commands ...[]any) (replies []wire.Value, _ error) {
 	if br := c.bridge; br != nil {
-		return br.link.Send(br.ctx, commands, nil)
+		return br.client.Send(br.ctx, commands, nil)
 	}
 	answers := make(chan Answer, 1)
 	for _, args := range commands {

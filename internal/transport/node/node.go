@@ -209,7 +209,7 @@ func (n *Node) isLoadedLater(s wire.Script) bool {
 }
 
 func (n *Node) newClient(client pipeline.Client) *opaque.Client {
-	return opaque.New(opaque.Config{Greeter: n.greeter(), Timeout: n.Timeout, HasRoom: n.rouse, Names: n.Names, Renames: n.rouse}, client)
+	return opaque.New(opaque.Config{Greeter: n.greeter(), Timeout: n.Timeout, Names: n.Names, Wake: n.rouse}, client)
 }
 
 func (n *Node) isMisnamed() bool { return n.Names.Refusal() != nil }

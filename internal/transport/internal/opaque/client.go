@@ -25,9 +25,8 @@ const FailoverAddr = "FailoverClient"
 type Config struct {
 	handshake.Greeter
 	Timeout time.Duration   // the node timeout
-	HasRoom func()          // hints that Connect may be tried again: one of MaxStuck or more open pipelines has returned
-	Names   *pipeline.Names // gets a refusal if the client gives a key two names, before [Link.Send] returns
-	Renames func()          // hints that Names may have a refusal
+	Names   *pipeline.Names // gets a refusal if the client gives a key two names, before [Client.Send] returns
+	Wake    func()          // hints that Names may have a refusal, or that one of MaxStuck or more open pipelines has returned
 }
 
 // History is what the node that uses a Client has seen of the server so far.
@@ -39,13 +38,14 @@ type History interface {
 
 // Client sends commands through a go-redis client, which may reconnect unseen. Its methods are safe for concurrent use.
 type Client struct {
+	sync.WaitGroup // the goroutines that use the client; its node waits for them
+
 	cfg     Config
 	sender  *pipeline.Sender
-	group   sync.WaitGroup // counts the goroutines that [Client.Go] has started
-	vetted  vetted         // caches the checks that the hooks do not build key names from ctx values
-	ended   atomic.Uint32  // how many connections had ended at the latest Connect; only Connect writes it
-	excuses atomic.Int64   // how many more greetings may meet a closed connection, and be tried again
-	refused atomic.Bool    // a hook, perhaps a rate limiter, failed the latest Link; Connect then begins without pings
+	vetted  vetted        // caches the checks that the hooks do not build key names from ctx values
+	ended   atomic.Uint32 // how many connections had ended at the latest Connect; only Connect writes it
+	excuses atomic.Int64  // how many more greetings may meet a closed connection, and be tried again
+	refused atomic.Bool   // a hook, perhaps a rate limiter, ended the latest connection; Connect then begins without pings
 }
 
 // New returns a Client that sends through client. It sends nothing yet.
@@ -53,7 +53,7 @@ func New(cfg Config, client pipeline.Client) *Client {
 	sender := &pipeline.Sender{Client: client, Timeout: 2 * cfg.Timeout, Pulse: cfg.Pulse, Observe: noteNames}
 	sender.Returned = func(busy int) {
 		if busy >= MaxStuck-1 {
-			cfg.HasRoom()
+			cfg.Wake()
 		}
 	}
 	return &Client{cfg: cfg, sender: sender, vetted: vetted{all: map[any]bool{}}}
@@ -62,13 +62,7 @@ func New(cfg Config, client pipeline.Client) *Client {
 // Busy returns how many pipelines have not come back.
 func (c *Client) Busy() int { return c.sender.Busy() }
 
-// Go runs f, which uses the client, on a new goroutine.
-func (c *Client) Go(f func()) { c.group.Go(f) }
-
-// Wait waits for the goroutines that [Client.Go] has started.
-func (c *Client) Wait() { c.group.Wait() }
-
-// NoteFailure records the error that has ended a Link. If a hook caused it, the next Connect begins without pings.
+// NoteFailure records the error that has ended a connection. If a hook caused it, the next Connect begins without pings.
 func (c *Client) NoteFailure(err error) { c.refused.Store(pipeline.IsHookError(err)) }
 
 // RefusesAll sends a pipeline without keys, and reports whether a hook has stopped even that.
@@ -92,14 +86,14 @@ func (c *Client) Advise(err error) error {
 	return err
 }
 
-// Connect greets the server, and returns a Link to it. After one of the client's connections has
+// Connect greets the server, which must precede [Client.Send]. After one of the client's connections has
 // died, all its idle connections may be dead too. The server is not to blame for them, so Connect tries again if a
 // greeting meets a closed connection then. isOverdue says that a connection which is still in use may have died.
 //
 // The doubt outlasts a call, because a hook may stop its greeting before any dead connection is used up. If each later call
 // used up only one, holders would restore their keys too late. But later calls get only MaxStuck retries in all, because
 // a proxy closes every connection while its server is down, and pings for each would keep a rate limiter empty.
-func (c *Client) Connect(ctx context.Context, past History, isOverdue bool) (*Link, error) {
+func (c *Client) Connect(ctx context.Context, past History, isOverdue bool) (handshake.Greeting, error) {
 	ended := past.Ended()
 	hasNewDoubt := c.ended.Swap(ended) != ended || isOverdue
 	if hasNewDoubt {
@@ -111,10 +105,10 @@ func (c *Client) Connect(ctx context.Context, past History, isOverdue bool) (*Li
 		if pingsFirst && c.Busy() < MaxStuck {
 			c.useUpIdle(ctx)
 		}
-		link, err := c.greet(ctx, past)
+		greeting, err := c.greet(ctx, past)
 		if err == nil {
 			c.excuses.Store(0)
-			return link, nil
+			return greeting, nil
 		}
 		// The call that has raised the doubt needs no excuse. While a hook held up its pings, later calls may have spent all
 		// excuses, with no room for pings of their own.
@@ -123,7 +117,7 @@ func (c *Client) Connect(ctx context.Context, past History, isOverdue bool) (*Li
 		// The first greeting may time out on a slow DNS look-up. The client finishes that dial anyway, so a retry can succeed.
 		mayBeLookingUp := !past.Introduced() && handshake.IsLate(err)
 		if !metDeadIdle && !mayBeLookingUp || tries == MaxStuck {
-			return nil, err
+			return handshake.Greeting{}, err
 		}
 	}
 }
@@ -150,21 +144,18 @@ var errHiddenCluster = &wire.Unfit{Text: "this client hides a ClusterClient, so 
 	"give New the ClusterClient itself, or a type that embeds it"}
 
 // greet greets the server, and refuses a client that hides the primaries of a Cluster.
-func (c *Client) greet(ctx context.Context, past History) (*Link, error) {
+func (c *Client) greet(ctx context.Context, past History) (greeting handshake.Greeting, err error) {
 	if past.LatestRunID() == "" && !address.IsRing(c.sender.Client) && c.spreadsKeys(ctx) { // a ClusterClient may refuse a whole greeting
 		replies, err := c.sender.Send(ctx, wire.InfoServer)
 		if err != nil {
-			return nil, err
+			return greeting, err
 		}
 		if wire.ReadInfo(replies[0].Text).Mode == wire.ClusterMode {
-			return nil, errHiddenCluster
+			return greeting, errHiddenCluster
 		}
 	}
-	var greeting handshake.Greeting
-	if err := c.cfg.Greet(handshake.Through(ctx, c.sender), &greeting); err != nil { // the client logs in by itself
-		return nil, err
-	}
-	return &Link{Greeting: greeting, client: c}, nil
+	err = c.cfg.Greet(handshake.Through(ctx, c.sender), &greeting) // the client logs in by itself
+	return greeting, err
 }
 
 // spreadsKeys reports whether a wrapper hides a ClusterClient or a Ring. Only those clients refuse a Watch without keys,

@@ -1,11 +1,11 @@
 // Package opaque makes a go-redis client that hides its connections look like one server. That may be a wrapper, a
 // Ring or a failover client. The package does not depend on package node.
 //
-// [Client.Connect] greets whatever is behind the client, and returns a [Link].
+// [Client.Connect] greets whatever is behind the client, and [Client.Send] sends pipelines to it.
 //
 // # Promises
 //
-//   - The server may restart between any two pipelines, so [Link.Send] asks who it is after the other commands.
+//   - The server may restart between any two pipelines, so [Client.Send] asks who it is after the other commands.
 //   - Connect does not blame the server for dead idle connections in the client's pool.
 //   - Hooks see the values of a caller's ctx only in a pipeline for that caller alone, and never its deadline or cancellation.
 //   - No acquire is sent before the client has passed [pipeline.Sender.CheckNames].

@@ -27,9 +27,9 @@ func (noHistory) Ended() uint32       { return 0 }
 func (noHistory) Introduced() bool    { return false }
 func (noHistory) LatestRunID() string { return "" }
 
-// rig is a Link to a server in memory.
+// rig is a Client for a server in memory.
 type rig struct {
-	link   *Link
+	client *Client
 	server *fakenode.Node
 	names  pipeline.Names
 }
@@ -46,12 +46,12 @@ func newRig(t *testing.T, visit func(ctx context.Context, args []any)) *rig {
 		}
 		return next(ctx, cmds)
 	})
-	cfg := Config{Names: &r.names, Renames: func() {}}
+	cfg := Config{Names: &r.names, Wake: func() {}}
 	cfg.Greeter = handshake.Greeter{Pulse: pulse.New(clock.Now), Scripts: []wire.Script{script}, Release: script, AsksPlain: new(atomic.Bool)}
 	cfg.Greeter.Promotions = &handshake.Promotions{WasSeenAsReplica: func(string) bool { return false }}
 	cfg.Timeout = time.Second
-	var err error
-	r.link, err = New(cfg, client).Connect(t.Context(), noHistory{}, false)
+	r.client = New(cfg, client)
+	_, err := r.client.Connect(t.Context(), noHistory{}, false)
 	require.NoError(t, err)
 	return r
 }
@@ -60,7 +60,7 @@ func TestTheServerIsAskedWhoItIsLastAndThatReplyComesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var last string
 		r := newRig(t, func(_ context.Context, args []any) { last = fmt.Sprint(args[0]) })
-		replies, err := r.link.Send(t.Context(), [][]any{wire.InfoServer, {"set", "k", "v"}}, nil)
+		replies, err := r.client.Send(t.Context(), [][]any{wire.InfoServer, {"set", "k", "v"}}, nil)
 		require.NoError(t, err)
 		require.Equal(t, "info", last)
 		require.Contains(t, replies[0].Text, r.server.RunID())
@@ -86,7 +86,7 @@ func TestAHookIsReportedOnlyIfTheNameOfAKeyDependsOnTheCtx(t *testing.T) {
 			})
 			ctx, cancel := context.WithCancel(context.WithValue(t.Context(), tenantKey{}, "acme"))
 			cancel()
-			_, err := r.link.Send(t.Context(), [][]any{{"set", "k", "v"}}, []Caller{{Ctx: ctx, Key: "k", IsLender: test.isAlone}})
+			_, err := r.client.Send(t.Context(), [][]any{{"set", "k", "v"}}, []Caller{{Ctx: ctx, Key: "k", IsLender: test.isAlone}})
 			require.NoError(t, err)
 			require.Equal(t, "v", r.server.Value(test.stored))
 			require.Equal(t, test.byTenant, r.names.Refusal() != nil, "%+v", test)

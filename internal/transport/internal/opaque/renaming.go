@@ -112,30 +112,30 @@ type affixes struct{ before, after string }
 // checkNames is called after a pipeline, before the replies count. If a hook may have renamed an acquire's key by a ctx
 // value, checkNames sends the key again and compares the two names. If they differ, it refuses the client.
 // It returns an error only if the second pipeline fails, so that the names cannot be compared.
-func (l *Link) checkNames(p *pipelineCtx) error {
+func (c *Client) checkNames(p *pipelineCtx) error {
 	watched, sentAs := p.seen()
 	if watched == nil {
 		return nil
 	}
-	twin := &pipelineCtx{Context: p.Context, client: l.client, watched: watched, sentAs: watched.Key}
+	twin := &pipelineCtx{Context: p.Context, client: c, watched: watched, sentAs: watched.Key}
 	harmless := p.valueKey // remembered if the names match, so that this check need not be repeated
 	if watched.IsLender {
 		before, after, _ := strings.Cut(sentAs, watched.Key)
 		harmless = affixes{before, after}
-		if sentAs == watched.Key || l.client.vetted.has(harmless) {
+		if sentAs == watched.Key || c.vetted.has(harmless) {
 			return nil
 		}
 	} else {
 		twin.callers = []Caller{{Ctx: watched.Ctx, IsLender: true}}
 	}
-	if _, err := l.client.sender.Send(twin, l.client.cfg.Release.Trial(watched.Key)); err != nil {
+	if _, err := c.sender.Send(twin, c.cfg.Release.Trial(watched.Key)); err != nil {
 		return err
 	}
 	if _, twinSentAs := twin.seen(); twinSentAs == sentAs {
-		l.client.vetted.add(harmless)
+		c.vetted.add(harmless)
 	} else {
-		_ = l.client.cfg.Names.Refuse(errNamedByCtx)
-		l.client.cfg.Renames()
+		_ = c.cfg.Names.Refuse(errNamedByCtx)
+		c.cfg.Wake()
 	}
 	return nil
 }
