@@ -99,16 +99,19 @@ func (e Endpoint) newCluster(options node.Options, hooks Hooks, lookUps *lookup.
 	return cluster.New(cfg)
 }
 
-// Withdraw takes a channel off the waiting list of a key. Like WakeNext and Tell, it may get lost, which only delays a waiter.
-func (n *Node) Withdraw(key, channel string) { _ = n.Submit(node.Withdrawal(key, channel), n.Clock()) }
+// Withdraw takes a channel off the waiting list of a key. If a wake-up was already on its way to this channel, the next waiter
+// gets one. Like WakeNext and Tell, it may get lost, which only delays a waiter.
+func (n *Node) Withdraw(key, channel string) {
+	_ = n.Submit(node.Hint(node.Debt{Key: key, Token: channel, Channel: channel}), n.Clock())
+}
 
 // WakeNext wakes the first waiter in the list of a key. Nobody has the token.
 func (n *Node) WakeNext(key, token string, wake wire.Wake) {
-	_ = n.Submit(node.Waking(key, token, wake), n.Clock())
+	_ = n.Submit(node.Hint(node.Debt{Key: key, Token: token, Wake: wake}), n.Clock())
 }
 
 // Tell sends another command about a waiting list, in order with those of Withdraw.
-func (n *Node) Tell(args []any) { _ = n.Submit(node.Telling(args), n.Clock()) }
+func (n *Node) Tell(args []any) { _ = n.Submit(node.Hint(node.Debt{Args: args}), n.Clock()) }
 
 // Blame adds to an error about a key which server of the node has caused it, if the node has several.
 func (n *Node) Blame(key string, err error) error {

@@ -17,11 +17,11 @@ type Debt struct {
 	Intercepted bool          // a hook or an ACL has stopped its command: it ends at Expires even if Late
 	Listed      bool          // at the gate: the first payment should wake a waiter …
 	Channel     string        // … and take this one off the list
+	Wake        wire.Wake     // if Listed, when the payment wakes a waiter
 	Args        []any         // if set, this command is sent instead of the release
 	Hold        Hold          // if set, this is sent instead, once; it decides whether it is still owed then
 
 	due      clock.Instant // when to repeat it
-	wake     wire.Wake     // see WakeNext
 	again    bool          // it has been paid once; this is a further payment
 	courtesy bool          // it is sent once, and may get lost
 
@@ -98,22 +98,8 @@ func (n *Node) OweAgain(d Debt) {
 	n.rouse()
 }
 
-// Withdrawal returns the call that takes a channel off the waiting list of a key. If a wake-up was already on its way to
-// this channel, the next waiter gets one.
-func Withdrawal(key, channel string) *Call {
-	return hint(Debt{Key: key, Token: channel, Channel: channel})
-}
-
-// Waking returns the call that wakes the first waiter in the list of a key. Nobody has the token.
-func Waking(key, token string, wake wire.Wake) *Call {
-	return hint(Debt{Key: key, Token: token, wake: wake})
-}
-
-// Telling returns the call for any other command about a waiting list. It keeps its order with a [Withdrawal].
-func Telling(args []any) *Call { return hint(Debt{Args: args}) }
-
-// hint is sent once. Without Args it is a release of a token nobody has.
-func hint(d Debt) *Call {
+// Hint returns the call for a command about a waiting list, which is sent once. Without Args it is a release of a token nobody has.
+func Hint(d Debt) *Call {
 	d.Listed, d.courtesy = true, true
 	return newPayment(nil, d)
 }
@@ -172,7 +158,7 @@ func (p *payment) Take(*Call) (wire.Command, bool) {
 	if d.Args != nil {
 		return wire.Command{Args: d.Args, Late: wire.Useful}, true
 	}
-	release := wire.Release{Key: d.Key, Token: d.Token, Listed: d.Listed, Channel: d.Channel, Wake: d.wake}
+	release := wire.Release{Key: d.Key, Token: d.Token, Listed: d.Listed, Channel: d.Channel, Wake: d.Wake}
 	return wire.Command{Release: release, Late: wire.Useful}, true
 }
 

@@ -379,7 +379,7 @@ func TestReleasesComeFirstInABatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := Open(Options{Timeout: nodeTimeout, Clock: clock.Now, Pulse: pulse.New(clock.Now)}, nil)
 		require.NoError(t, n.Submit(&Call{Owner: &told{args: []any{"set"}}, Class: Acquire}, clock.Now()))
-		require.NoError(t, n.Submit(Withdrawal("orders", "channel"), clock.Now()))
+		require.NoError(t, n.Submit(Hint(Debt{Key: "orders", Token: "channel", Channel: "channel"}), clock.Now()))
 		c := newConn(n, handshake.Greeting{}, nil)
 		c.out.addCalls(n.queue.take(nil, maxChunk))
 		_, sent := c.out.take()
