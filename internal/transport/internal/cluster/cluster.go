@@ -11,11 +11,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/transport/eviction"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/transport/node"
-	"github.com/redlock-go/redlock/internal/transport/slotdate"
 )
 
 const (
@@ -32,10 +30,10 @@ const (
 
 // Config says how to reach a Cluster.
 type Config struct {
-	node.Options
-	Seeds    []string                         // servers that are asked while no primary is known
-	Settings func(addr string) *redis.Options // for connections to one server, tuned for locks and with a Dialer
-	Client   *Client                          // the application's, or nil
+	node.Options                                  // Dates, Memory and Explain must be set
+	Seeds        []string                         // servers that are asked while no primary is known
+	Settings     func(addr string) *redis.Options // for connections to one server, tuned for locks and with a Dialer
+	Client       *Client                          // the application's, or nil
 
 	// LogPrimary is Hooks.Log for one of several primaries.
 	LogPrimary func(addr string, err error, down time.Duration)
@@ -90,7 +88,6 @@ type failure struct {
 
 // New makes a Cluster. It does nothing before Run.
 func New(cfg Config) *Cluster {
-	cfg.Dates, cfg.Memory = cmp.Or(cfg.Dates, new(slotdate.Book)), cmp.Or(cfg.Memory, new(eviction.Book))
 	cfg.Names = cmp.Or(cfg.Names, new(pipeline.Names))
 	c := &Cluster{
 		Config: cfg, members: make(map[string]*member), limbo: node.Open(cfg.Options, nil),

@@ -84,12 +84,7 @@ func (c *Cluster) newMember(addr string) *member {
 			c.Hooks.Flushed(isCertain)
 		}
 	}
-	o.Explain = func(err error) error {
-		if c.Explain != nil {
-			err = c.Explain(err)
-		}
-		return m.blame(err)
-	}
+	o.Explain = func(err error) error { return m.blame(c.Explain(err)) }
 	m.node = node.Open(o, m.settings)
 	return m
 }

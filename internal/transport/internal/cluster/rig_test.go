@@ -19,7 +19,9 @@ import (
 	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/test/seeded"
 	"github.com/redlock-go/redlock/internal/transport/address"
+	"github.com/redlock-go/redlock/internal/transport/eviction"
 	"github.com/redlock-go/redlock/internal/transport/node"
+	"github.com/redlock-go/redlock/internal/transport/slotdate"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -64,6 +66,7 @@ func withRig(t *testing.T, test func(t *testing.T, r *rig), prepare ...func(r *r
 			Options: node.Options{
 				Timeout: nodeTimeout, Clock: now, Pulse: pulse.New(now), Chance: dice.Split(), Closed: errClosed,
 				Scripts: []wire.Script{scripts.Acquire, scripts.Renew, scripts.Release}, Release: scripts.Release, Renew: scripts.Renew,
+				Dates: new(slotdate.Book), Memory: new(eviction.Book), Explain: func(err error) error { return err },
 				Hooks: node.Hooks{Met: r.met, Changed: ignore, Log: ignore, Introduced: func() {}, Down: func() {}, Flushed: r.flushed},
 			},
 			Seeds: []string{r.b.addr},
