@@ -23,6 +23,9 @@ var (
 	InfoPlain   = []any{"info"}            // miniredis panics if it is closed meanwhile
 )
 
+// InfoCommands asks for the counts of commands. It is not INFO all, which is large, and which some servers refuse.
+var InfoCommands = []any{"info", "commandstats"}
+
 // Identity is what a server has said about itself. What it was not asked, or does not tell, is zero unless noted.
 type Identity struct {
 	Err   error  // its refusal of INFO server, an error for another section that may pass, or an ACL's denial of the role

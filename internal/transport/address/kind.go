@@ -48,19 +48,14 @@ func (k kind) read(raw string) (Node, error) {
 		}
 		return Node{Options: primary, sentinel: o}, nil
 	case cluster:
-		return readCluster(raw)
+		o, err := redis.ParseClusterURL(raw)
+		if err != nil {
+			return Node{}, err
+		}
+		return Node{Options: &redis.Options{Addr: o.Addrs[0], ClientName: o.ClientName, TLSConfig: o.TLSConfig}, cluster: o}, nil
 	}
 	o, err := redis.ParseURL(raw)
 	return Node{Options: o}, err
-}
-
-// readCluster is [kind.read] for a Cluster.
-func readCluster(raw string) (Node, error) {
-	o, err := redis.ParseClusterURL(raw)
-	if err != nil {
-		return Node{}, err
-	}
-	return Node{Options: &redis.Options{Addr: o.Addrs[0], ClientName: o.ClientName, TLSConfig: o.TLSConfig}, cluster: o}, nil
 }
 
 // OneLine is the advice for any node that cannot be read.

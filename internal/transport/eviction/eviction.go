@@ -118,7 +118,7 @@ func (b *Book) Danger(prefix, key string) (why error) {
 		return nil
 	}
 	for _, r := range *servers {
-		if key == "" || r.slots == nil || r.serves(wire.Slot(prefix+key)) {
+		if key == "" || r.slots == nil || slotdate.Contains(r.slots, wire.Slot(prefix+key)) {
 			if why = r.danger; why == nil {
 				break
 			}
@@ -135,10 +135,6 @@ func (b *Book) AnyDanger() (why error) {
 		}
 	}
 	return why
-}
-
-func (r reading) serves(slot int) bool {
-	return slices.ContainsFunc(r.slots, func(s slotdate.Range) bool { return s.First <= slot && slot <= s.Last })
 }
 
 // read judges a server by its INFO, and by the former reading of the same run. The caller holds b.mu.

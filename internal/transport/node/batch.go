@@ -82,12 +82,8 @@ func (b *batch) noteCalls(requests []request) {
 			continue
 		}
 		c := opaque.Caller{Ctx: owner.Context()}
-		switch {
-		case r.call.Class != Acquire:
-		case r.cmd.Args == nil:
-			c.Key = r.cmd.Set.Key.(string)
-		default:
-			c.Key = r.cmd.Args[wire.FirstKeyIndex(r.cmd.Args)].(string)
+		if r.call.Class == Acquire {
+			c.Key = r.keys()[0]
 		}
 		b.callers = append(b.callers, c)
 	}

@@ -23,7 +23,7 @@ import (
 var errClientMoved = errors.New("the client has gone to another server")
 
 // tracker finds out which server the application's client reaches. At most one question to the client is open at a
-// time. Each question runs on its own goroutine, in [Node.askClient], which passes the answer to the worker.
+// time. Each question runs on its own goroutine, which passes the answer to the worker.
 type tracker struct {
 	client *redis.Client                 // never changes
 	answer atomic.Pointer[clientsAnswer] // the answer to the open question, until the worker takes it
@@ -103,7 +103,11 @@ func (w *worker) track(now pulse.Moment) {
 	t.asked = now
 	ctx, cancel := context.WithTimeout(context.Background(), ContactTimeouts*w.Timeout)
 	t.cancel = cancel
-	w.client.Go(func() { w.askClient(ctx, t) })
+	w.client.Go(func() {
+		runID, err := w.client.RunID(ctx, t.client)
+		t.answer.Store(&clientsAnswer{runID, err})
+		w.rouse()
+	})
 }
 
 // takeAnswer records which server the client reaches, if the client's answer has arrived.
@@ -150,13 +154,6 @@ func (n *Node) hasAcquires() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.queue.others.len() > 0
-}
-
-// askClient sends INFO server through the application's client, stores the answer in t, and wakes the worker.
-func (n *Node) askClient(ctx context.Context, t *tracker) {
-	runID, err := n.client.RunID(ctx, t.client)
-	t.answer.Store(&clientsAnswer{runID, err})
-	n.rouse()
 }
 
 // connectLikeClient returns a connection to the server that the client reaches; runID is the run that the client has

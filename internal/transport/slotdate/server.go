@@ -1,6 +1,7 @@
 package slotdate
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -26,6 +27,11 @@ type Primary struct {
 
 // Range is the slots from First to Last, both included.
 type Range struct{ First, Last int }
+
+// Contains reports whether a slot is in one of the ranges.
+func Contains(ranges []Range, slot int) bool {
+	return slices.ContainsFunc(ranges, func(r Range) bool { return r.First <= slot && slot <= r.Last })
+}
 
 // Server is what a server has said about itself.
 type Server struct {

@@ -20,7 +20,7 @@ const (
 
 // noteDates updates the slots' dates from t. In the background, it seeks proof that recent failovers have lost no key.
 func (c *Cluster) noteDates(t *topology) {
-	up, seen := t.up(), slotdate.Topology{Degraded: t.isDegraded()}
+	up := t.up()
 	if up[0].report.id.RunID == "" {
 		return
 	}
@@ -28,6 +28,7 @@ func (c *Cluster) noteDates(t *topology) {
 		c.Dates.Abandon()
 		return
 	}
+	seen := slotdate.Topology{Degraded: len(up) < len(t.primaries)}
 	for _, p := range up {
 		seen.Primaries = append(seen.Primaries, slotdate.Primary{
 			Server: slotdate.ReadServer(p.report.info), Name: p.name, Slots: p.slots, Promoted: c.promotionOf(p).Over,
@@ -53,8 +54,8 @@ func (c *Cluster) seekProof(former, successor *member, by clock.Instant) {
 	ctx, cancel := context.WithTimeout(c.ctx, by.Left(c.Clock()))
 	defer cancel()
 	for pause := minProofPause; ; pause += pause / 2 {
-		if before, err := former.ask(ctx, wire.InfoPlain, infoCounts); err == nil {
-			if after, err := successor.ask(ctx, wire.InfoPlain, infoCounts); err == nil {
+		if before, err := former.ask(ctx, wire.InfoPlain, wire.InfoCommands); err == nil {
+			if after, err := successor.ask(ctx, wire.InfoPlain, wire.InfoCommands); err == nil {
 				c.Dates.Prove(slotdate.ReadServer(joinInfo(before)), slotdate.ReadServer(joinInfo(after)))
 			}
 		}

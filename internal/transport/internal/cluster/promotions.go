@@ -8,6 +8,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
+	"github.com/redlock-go/redlock/internal/transport/slotdate"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -49,7 +50,7 @@ func (c *Cluster) datePromotions(t *topology) (dating []chan struct{}) {
 
 // promotionID returns the ID of p's promotion, or "" if there was none that matters.
 func (c *Cluster) promotionID(p *primary) string {
-	if wire.HasTag(c.Prefix) && !contains(p.slots, wire.Slot(c.Prefix)) { // all locks are in the slot of that tag
+	if wire.HasTag(c.Prefix) && !slotdate.Contains(p.slots, wire.Slot(c.Prefix)) { // all locks are in the slot of that tag
 		return ""
 	}
 	return p.report.id.Promotion()

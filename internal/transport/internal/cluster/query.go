@@ -162,7 +162,7 @@ func (q *topologyQuery) ask(addr string, isOwner bool) {
 // send asks a member's server through one of its two nodes. INFO comes first, so that a server that steps down meanwhile names
 // its successor in its map.
 func (q *topologyQuery) send(m *member, n *node.Node) {
-	commands := [][]any{wire.InfoPlain, infoCounts, wire.ClusterSlots}
+	commands := [][]any{wire.InfoPlain, wire.InfoCommands, wire.ClusterSlots}
 	if q.given != nil {
 		commands = commands[:2]
 	}

@@ -117,21 +117,17 @@ func rangesOf(slots []redis.ClusterSlot, addr string) (ranges []slotdate.Range) 
 	return ranges
 }
 
-func contains(ranges []slotdate.Range, slot int) bool {
-	return slices.ContainsFunc(ranges, func(r slotdate.Range) bool { return r.First <= slot && slot <= r.Last })
-}
-
 // keyIn returns a key in one of these slots, of which there must be some. The key begins with as much of stem as possible, because
 // an ACL may forbid other keys.
 func keyIn(ranges []slotdate.Range, stem string) string {
-	if contains(ranges, wire.Slot(stem)) {
+	if slotdate.Contains(ranges, wire.Slot(stem)) {
 		return stem
 	}
 	if wire.HasTag(stem) { // no suffix could change the slot
 		stem, _, _ = strings.Cut(stem, "}")
 	}
 	for n := 0; ; n++ {
-		if key := stem + strconv.Itoa(n); contains(ranges, wire.Slot(key)) {
+		if key := stem + strconv.Itoa(n); slotdate.Contains(ranges, wire.Slot(key)) {
 			return key
 		}
 	}

@@ -44,7 +44,7 @@ func TestASlotGoesToItsClaimantOrElseToWhomMostServersName(t *testing.T) {
 		owners := []byte("----")
 		for _, s := range assignSlots(views, assignSlots([]view{viewOf("x?" + test.former)}, nil)) {
 			for slot := range owners {
-				if contains(s.slots, slot) {
+				if slotdate.Contains(s.slots, slot) {
 					owners[slot] = s.addr[0]
 				}
 			}

@@ -200,8 +200,6 @@ func (t *topology) up() []*primary {
 	return slices.DeleteFunc(slices.Clone(t.primaries), func(p *primary) bool { return p.err != nil })
 }
 
-func (t *topology) isDegraded() bool { return t.has(func(p *primary) bool { return p.err != nil }) }
-
 func (t *topology) memberOf(slot int) *member { return t.primaries[t.owners[slot]].member }
 
 // working returns the owner of a slot if it takes calls, or else another primary that does, if there is one.

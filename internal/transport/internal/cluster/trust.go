@@ -173,10 +173,7 @@ func (m *member) known() (reported term, confirmed clock.Instant) {
 	return m.trust.reported, m.trust.confirmed
 }
 
-var (
-	infoRunAndRole = []any{"info", "server", "replication"} // a fifth of the default sections' bytes
-	infoCounts     = []any{"info", "commandstats"}          // not INFO all, which is large, and which some servers refuse
-)
+var infoRunAndRole = []any{"info", "server", "replication"} // a fifth of the default sections' bytes
 
 // Probe returns the commands that ask the server who it is, and the function for their replies.
 func (m *member) Probe(depth node.Depth) (commands [][]any, onReply func([]wire.Value, clock.Instant)) {
@@ -196,12 +193,12 @@ func (m *member) Probe(depth node.Depth) (commands [][]any, onReply func([]wire.
 			m.recordIdentity(new(identityIn(replies[0])), sentAt)
 		}
 	case depth == node.WithCounts && c.naming().IsColocated:
-		return [][]any{wire.InfoPlain, infoCounts}, m.onProbeReply
+		return [][]any{wire.InfoPlain, wire.InfoCommands}, m.onProbeReply
 	}
 	return [][]any{wire.InfoPlain}, m.onProbeReply
 }
 
-// onProbeReply takes the reply to INFO, and perhaps that to infoCounts.
+// onProbeReply takes the reply to INFO, and perhaps that to wire.InfoCommands.
 func (m *member) onProbeReply(replies []wire.Value, sentAt clock.Instant) {
 	c, t := m.cluster, &m.trust
 	id := identityIn(replies[0])
@@ -222,7 +219,7 @@ func (m *member) onProbeReply(replies []wire.Value, sentAt clock.Instant) {
 
 func identityIn(info wire.Value) wire.Identity { return wire.ReadIdentity(info, info, info) }
 
-// joinInfo returns the texts of the replies to INFO and infoCounts.
+// joinInfo returns the texts of the replies to INFO and wire.InfoCommands.
 func joinInfo(replies []wire.Value) (info string) {
 	for _, reply := range replies[:2] {
 		if reply.Kind == wire.Text {

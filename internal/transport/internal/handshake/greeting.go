@@ -63,7 +63,7 @@ func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 	}
 	asksCommands := g.Promotions != nil && g.Promotions.asksCommands.Load()
 	if asksCommands {
-		commands = append(commands, infoCommands)
+		commands = append(commands, wire.InfoCommands)
 	}
 	questions := len(commands)
 	for _, s := range g.Scripts {
@@ -97,7 +97,13 @@ func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 	for _, reply := range replies[questions:len(commands)] {
 		load = cmp.Or(load, reply.Err())
 	}
-	result.Scripting, err = wire.ScriptingOf(load, replies[len(commands)].Err(), g.TryEval(send, trial))
+	result.Scripting, err = wire.ScriptingOf(load, replies[len(commands)].Err(), func() error {
+		replies, err := send(g.Release.ByEval(trial))
+		if err != nil {
+			return err
+		}
+		return replies[0].Err()
+	})
 	if err != nil {
 		return err
 	}
@@ -149,17 +155,6 @@ func (g *Greeter) sentinelError(send SendFunc) error {
 	text := fmt.Sprintf("is a Sentinel: write %s+sentinel://%s?master_name=%s, with &addr=host:port for "+
 		"each further Sentinel%v", scheme, addr, name, phrase.OrFailoverClient)
 	return &wire.Unfit{Text: text, IsSentinel: true}
-}
-
-// TryEval returns a function that sends trial, a test call of g.Release, by EVAL and returns the call's error.
-func (g *Greeter) TryEval(send SendFunc, trial []any) func() error {
-	return func() error {
-		replies, err := send(g.Release.ByEval(trial))
-		if err != nil {
-			return err
-		}
-		return replies[0].Err()
-	}
 }
 
 // keyDenied is used as the reply to the trial script of a greeting if a hook has refused the script's key. An ACL that

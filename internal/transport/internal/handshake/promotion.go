@@ -115,8 +115,6 @@ func (g *Greeter) datePromotion(send SendFunc, result *Greeting, heard clock.Ins
 	return err
 }
 
-var infoCommands = []any{"info", "commandstats"}
-
 // wasReplica reports whether a primary was promoted. If that happened before it had ever synchronized, it forgets its former
 // history when its own first replica connects. Only its count of the command that has promoted it remains then. A rejected call
 // does not count, because anybody can cause one.
@@ -129,7 +127,7 @@ func (p *Promotions) wasReplica(send SendFunc, id *wire.Identity, commands wire.
 	}
 	if commands.Kind == wire.Nil {
 		p.TakesLonger.Store(true)
-		replies, err := send(infoCommands)
+		replies, err := send(wire.InfoCommands)
 		if err != nil {
 			p.asksCommands.Store(pipeline.IsHookError(err)) // a rate limit without bursts refuses each greeting's second pipeline
 			return false, err
