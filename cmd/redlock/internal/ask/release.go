@@ -259,7 +259,7 @@ func (r *release) confirm(ctx context.Context, found permits) error {
 	if !r.app.Asks {
 		return cli.WrongSettings(errors.New("the input is not a terminal; --force --yes releases without confirmation"))
 	}
-	if err := writeViews(r.app.Err, found, true); err != nil {
+	if _, err := fmt.Fprint(r.app.Err, viewsText(found, true)); err != nil {
 		return err
 	}
 	question := "Release %s? Its holder may still be at work. [y/N] "

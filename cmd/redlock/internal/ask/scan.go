@@ -77,17 +77,14 @@ func (s *scanner) scan(ctx context.Context, c *redis.Client) (cut bool, err erro
 }
 
 // read keeps the locks among the names, by the best reading that the node allows.
-func (s *scanner) read(ctx context.Context, c *redis.Client, names []string) (err error) {
+func (s *scanner) read(ctx context.Context, c *redis.Client, names []string) error {
 	for ; ; s.reading++ {
-		pipeline := c.Pipeline()
-		values := s.askValues(ctx, pipeline, names)
-		_, err = pipeline.Exec(ctx)
-		answered := err == nil || wire.IsReply(err) || errors.Is(err, redis.Nil)
-		if answered {
-			err = s.keepLocks(names, values)
+		values, err := s.readValues(ctx, c, names)
+		if err == nil {
+			s.keepLocks(names, values)
+			return nil
 		}
-		refused := err != nil && wire.IsReply(err)
-		if !refused || s.reading == byGet {
+		if !wire.IsReply(err) || s.reading == byGet {
 			return err
 		}
 	}
@@ -98,20 +95,17 @@ func hasSmallValues(ctx context.Context, c *redis.Client) bool {
 	return err == nil && used <= smallKey*c.DBSize(ctx).Val()
 }
 
-// valueFunc returns the value of the name at an index, or its end. It is "" for what cannot be a lock.
-type valueFunc func(i int) (string, error)
-
-// askValues queues the reads. Its result may be called once the pipeline has run.
-func (s *scanner) askValues(ctx context.Context, pipeline redis.Pipeliner, names []string) valueFunc {
+// readValues returns the value of each name, or its end. It is "" for what cannot be a lock.
+func (s *scanner) readValues(ctx context.Context, c *redis.Client, names []string) (values []string, err error) {
 	if s.reading == byMGet && len(names) > 0 {
-		reply := pipeline.MGet(ctx, names...)
-		return func(i int) (value string, _ error) {
-			if values := reply.Val(); i < len(values) {
-				value, _ = values[i].(string)
-			}
-			return value, reply.Err()
+		replies, err := c.MGet(ctx, names...).Result()
+		for _, reply := range replies {
+			value, _ := reply.(string)
+			values = append(values, value)
 		}
+		return values, err
 	}
+	pipeline := c.Pipeline()
 	replies := make([]*redis.StringCmd, len(names))
 	for i, name := range names {
 		if s.reading == byGet {
@@ -120,20 +114,20 @@ func (s *scanner) askValues(ctx context.Context, pipeline redis.Pipeliner, names
 			replies[i] = pipeline.GetRange(ctx, name, -tokenEnd, -1)
 		}
 	}
-	return func(i int) (string, error) {
-		if err := replies[i].Err(); err != nil && !isOtherData(err) {
-			return "", err
-		}
-		return replies[i].Val(), nil
+	if _, err := pipeline.Exec(ctx); err != nil && !wire.IsReply(err) && !errors.Is(err, redis.Nil) {
+		return nil, err
 	}
+	for _, reply := range replies {
+		if err := reply.Err(); err != nil && !isOtherData(err) {
+			return nil, err
+		}
+		values = append(values, reply.Val())
+	}
+	return values, nil
 }
 
-func (s *scanner) keepLocks(names []string, values valueFunc) error {
-	for i := range names {
-		value, err := values(i)
-		if err != nil {
-			return err
-		}
+func (s *scanner) keepLocks(names, values []string) {
+	for i, value := range values[:min(len(values), len(names))] {
 		if !endsLikeAToken(value) {
 			continue
 		}
@@ -146,7 +140,6 @@ func (s *scanner) keepLocks(names []string, values valueFunc) error {
 			s.keys[key] = max(s.keys[key], permit+1)
 		}
 	}
-	return nil
 }
 
 // isOtherData reports whether a read failed because the key is gone, is not a string, or is outside the

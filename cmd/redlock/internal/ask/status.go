@@ -196,7 +196,8 @@ func (s *status) print(views []permits) error {
 	if s.json {
 		return writeJSON(s.app.Out, s.documents(views))
 	}
-	return writeViews(s.app.Out, slices.Concat(views...), s.nodes)
+	_, err := fmt.Fprint(s.app.Out, viewsText(slices.Concat(views...), s.nodes))
+	return err
 }
 
 // follow shows the keys until ctx ends. It goes on through outages, unless the first look failed.

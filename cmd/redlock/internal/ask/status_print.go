@@ -16,9 +16,9 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// writeViews prints a table for people. Readers, waiters and details of single nodes stand below the line
+// viewsText is a table for people. Readers, waiters and details of single nodes stand below the line
 // of their key.
-func writeViews(w io.Writer, views []view, allNodes bool) error {
+func viewsText(views []view, allNodes bool) string {
 	var text bytes.Buffer
 	t := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	numbered := slices.ContainsFunc(views, func(v view) bool { return v.permit > 0 })
@@ -46,8 +46,7 @@ func writeViews(w io.Writer, views []view, allNodes bool) error {
 			}
 		}
 	}
-	_, err := io.WriteString(w, out.String())
-	return err
+	return out.String()
 }
 
 // maxReaders is how many readers of a key a table shows.

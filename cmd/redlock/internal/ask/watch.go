@@ -1,7 +1,6 @@
 package ask
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -15,34 +14,26 @@ func (s *status) redraw(views []permits) error {
 	if s.json {
 		return s.printLines(views)
 	}
+	table := viewsText(slices.Concat(views...), s.nodes)
 	if !s.app.Redraws {
-		if err := s.print(views); err != nil {
-			return err
-		}
-		_, err := fmt.Fprintln(s.app.Out)
+		_, err := fmt.Fprintln(s.app.Out, table)
 		return err
 	}
-	var frame bytes.Buffer
-	fmt.Fprintf(&frame, "%s, every %v; Ctrl-C ends it\n%s\n", time.Now().Format(time.DateTime), s.every, s.app.Origin())
-	if err := writeViews(&frame, slices.Concat(views...), s.nodes); err != nil {
-		return err
-	}
-	_, err := fmt.Fprint(s.app.Out, inPlace(frame.String()))
+	head := fmt.Sprintf("%s, every %v; Ctrl-C ends it\n%s\n", time.Now().Format(time.DateTime), s.every, s.app.Origin())
+	_, err := fmt.Fprint(s.app.Out, inPlace(head+table))
 	return err
 }
 
 // printLines prints a JSON document in a line for each key, for programs.
 func (s *status) printLines(views []permits) error {
-	var lines bytes.Buffer
-	encoder := json.NewEncoder(&lines)
+	encoder := json.NewEncoder(s.app.Out)
 	encoder.SetEscapeHTML(false)
 	for _, document := range s.documents(views) {
 		if err := encoder.Encode(document); err != nil {
 			return err
 		}
 	}
-	_, err := s.app.Out.Write(lines.Bytes())
-	return err
+	return nil
 }
 
 const (
