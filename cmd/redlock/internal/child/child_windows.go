@@ -42,9 +42,7 @@ func Start(config Config) (*Child, error) {
 		if k, err = startKeeper(config.Keeper); err != nil {
 			return nil, fmt.Errorf("start the process that ends the command if redlock is suspended: %w", err)
 		}
-		if config.GoOn != 0 {
-			k.goOn(config.GoOn)
-		}
+		k.goOn(config.GoOn)
 	}
 	c, err := startInJob(config, k)
 	if err != nil {

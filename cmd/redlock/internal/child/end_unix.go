@@ -35,25 +35,19 @@ func (c *Child) awaitRest() {
 		if gone { // only now, because the group has had its signal
 			c.tree.signalOrphans(rest.mark, syscall.SIGTERM)
 		}
-		if gone && rest.areGone(leftTo(killed)) {
-			return
-		}
+		var s syscall.Signal // for processes outside the group: 0 only looks whether they are there
 		if killed {
+			s = syscall.SIGKILL
 			looks--
+		}
+		if gone && rest.areGone(s) {
+			return
 		}
 		time.Sleep(rest.pauseAfter(time.Since(begin)))
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.gone = true
-}
-
-// leftTo returns the signal for processes outside the group: 0 only looks whether they are there.
-func leftTo(killed bool) syscall.Signal {
-	if killed {
-		return syscall.SIGKILL
-	}
-	return 0
 }
 
 func (c *Child) lookForGroup() (gone, killed bool) {

@@ -101,7 +101,9 @@ func (k *keeper) dismiss() {
 func Keep(in io.Reader) {
 	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2,
 		syscall.SIGALRM, syscall.SIGPIPE, syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
-	takeName("lock-keeper")
+	// Change our name where the system allows it. `killall redlock` must not end the keeper too: nobody would be left to
+	// end the command.
+	_ = os.WriteFile("/proc/self/comm", []byte("lock-keeper"), 0)
 	keep(in)
 }
 
@@ -154,7 +156,3 @@ func (t *target) kill() {
 		time.Sleep(lookForGroup)
 	}
 }
-
-// takeName changes the name of this process, where the system allows it. `killall redlock` must not
-// end the keeper too: nobody would be left to end the command.
-func takeName(name string) { _ = os.WriteFile("/proc/self/comm", []byte(name), 0) }

@@ -34,9 +34,7 @@ func Start(config Config) (*Child, error) {
 		}
 		c.keeper.tell("mark %s", config.Mark)
 		c.keeper.tell("adopter %d", adopter)
-		if config.GoOn != 0 {
-			c.keeper.goOn(config.GoOn)
-		}
+		c.keeper.goOn(config.GoOn)
 	}
 	started := make(chan error)
 	go c.run(config.command(), started)
