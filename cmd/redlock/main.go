@@ -4,12 +4,11 @@
 package main
 
 import (
-	"context"
 	"os"
 	"os/exec"
 	"runtime"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
@@ -21,7 +20,7 @@ import (
 func init() { phrase.Choose(phrase.Command) }
 
 func main() {
-	redis.SetLogger(silent{})    // it would print failed dials to stderr; our errors name the nodes
+	logging.Disable()            // go-redis would print failed dials to stderr; our errors name the nodes
 	cobra.MousetrapHelpText = "" // or cobra would refuse a start from Explorer or a shortcut
 	a := &cli.App{
 		In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: os.Getenv,
@@ -54,7 +53,3 @@ func keeper() *exec.Cmd {
 	}
 	return &exec.Cmd{Path: program, Args: []string{"lock-keeper", "keeper"}, Env: keeperEnv()}
 }
-
-type silent struct{}
-
-func (silent) Printf(context.Context, string, ...any) {}

@@ -160,6 +160,11 @@ func (from Sources) override(s *Settings) {
 	s.NodeTimeout = cmp.Or(given.NodeTimeout, s.NodeTimeout)
 	s.MaxTTL = cmp.Or(given.MaxTTL, s.MaxTTL)
 	s.Guard = cmp.Or(given.Guard, s.Guard)
-	s.replaceTLS(given.TLS)
+	s.On = given.On || s.On
+	s.CACert = cmp.Or(given.CACert, s.CACert)
+	s.Cert = cmp.Or(given.Cert, s.Cert)
+	s.Key = cmp.Or(given.Key, s.Key)
+	s.SNI = cmp.Or(given.SNI, s.SNI)
+	s.Insecure = given.Insecure || s.Insecure
 	maps.DeleteFunc(s.lines, func(name string, _ int) bool { return from.Given[name] })
 }

@@ -27,17 +27,6 @@ type TLS struct {
 	Insecure bool
 }
 
-func (t *TLS) replaceTLS(given TLS) {
-	*t = TLS{
-		On:       t.On || given.On,
-		CACert:   cmp.Or(given.CACert, t.CACert),
-		Cert:     cmp.Or(given.Cert, t.Cert),
-		Key:      cmp.Or(given.Key, t.Key),
-		SNI:      cmp.Or(given.SNI, t.SNI),
-		Insecure: t.Insecure || given.Insecure,
-	}
-}
-
 func (t TLS) wantsTLS() bool { return t != (TLS{}) }
 
 // UsesTLS reports whether a setting or the URL of any node asks for TLS.

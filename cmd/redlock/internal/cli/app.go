@@ -46,12 +46,9 @@ func (a *App) WatchInterrupts() {
 // Interrupted reports whether the program should end as one that Ctrl-C has stopped.
 func (a *App) Interrupted() bool { return len(a.interrupts) > 0 || a.MissedKey == os.Interrupt }
 
-// WithNodesFunc does the work of a command.
-type WithNodesFunc func(ctx context.Context, s Settings, l *redlock.Locker) error
-
 // WithNodes runs f with a Locker on the configured nodes. Ctrl-C ends f's ctx. If f then returns
 // the error of ctx, nothing is printed.
-func (a *App) WithNodes(f WithNodesFunc, opts ...redlock.Option) error {
+func (a *App) WithNodes(f func(context.Context, Settings, *redlock.Locker) error, opts ...redlock.Option) error {
 	s, err := a.Settings()
 	if err != nil {
 		return err

@@ -37,17 +37,13 @@ func (f *nodeFlags) Register(root *cobra.Command) {
 	flags.DurationVar(&f.given.MaxTTL, "max-ttl", 0, "the longest ttl that anybody uses on these nodes, if ttls differ")
 	flags.StringVar(&f.given.Guard, "restart-guard", "", "how to treat nodes that have just started: "+
 		"`mode` auto, strict, brief, or off for tests (default auto)")
-	registerTLS(flags, &f.given.TLS)
-}
-
-func registerTLS(flags *pflag.FlagSet, t *config.TLS) {
-	flags.BoolVar(&t.On, "tls", false, "use TLS for nodes given as host:port; --cacert, --cert, --key, --sni and "+
+	flags.BoolVar(&f.given.On, "tls", false, "use TLS for nodes given as host:port; --cacert, --cert, --key, --sni and "+
 		"--insecure imply it")
-	flags.StringVar(&t.CACert, "cacert", "", "PEM `file` with the authorities to trust (default: the system's)")
-	flags.StringVar(&t.Cert, "cert", "", "PEM `file` with the client certificate")
-	flags.StringVar(&t.Key, "key", "", "PEM `file` with the private key of --cert")
-	flags.StringVar(&t.SNI, "sni", "", "`name` in the nodes' certificates, if it is not the host")
-	flags.BoolVar(&t.Insecure, "insecure", false, "do not verify the nodes' certificates")
+	flags.StringVar(&f.given.CACert, "cacert", "", "PEM `file` with the authorities to trust (default: the system's)")
+	flags.StringVar(&f.given.Cert, "cert", "", "PEM `file` with the client certificate")
+	flags.StringVar(&f.given.Key, "key", "", "PEM `file` with the private key of --cert")
+	flags.StringVar(&f.given.SNI, "sni", "", "`name` in the nodes' certificates, if it is not the host")
+	flags.BoolVar(&f.given.Insecure, "insecure", false, "do not verify the nodes' certificates")
 }
 
 // Settings returns the settings for this run. An error says where they come from. a.Command must be set.
