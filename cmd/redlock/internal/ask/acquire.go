@@ -23,18 +23,10 @@ import (
 
 // acquire is one `redlock acquire` or `redlock renew`.
 type acquire struct {
+	cli.Request
 	app   *cli.App
-	keys  []string
 	token string // of renew
-	ttl   time.Duration
-	wait  cli.Wait
-	owner string
-	fence bool
 	json  bool
-
-	holders cli.Holders
-	shared  cli.Shared
-	pause   cli.Pause
 }
 
 // AcquireCommand is `redlock acquire`.
@@ -75,23 +67,21 @@ Exit status: 0 if you have the lock, 75 if somebody else has it, 69 if too few n
                if ($result -ne 0) { exit $result }`,
 		Args: q.needTTL(cli.NeedKeys(1, 0)),
 		RunE: func(c *cobra.Command, keys []string) error {
-			if err := q.holders.Check(c, keys); err != nil {
+			q.Keys = keys
+			if err := q.CheckHolders(c); err != nil {
 				return err
 			}
-			if err := q.shared.Check(keys, q.holders, q.fence); err != nil {
+			if err := q.CheckShared(); err != nil {
 				return cli.UsageError(c, err.Error())
 			}
-			q.keys = keys
 			return q.acquire()
 		},
 	}
 	flags := c.Flags()
 	q.flags(c)
-	q.holders.Register(c)
-	q.shared.Register(c)
-	flags.Var(&q.wait, "wait", "how long to wait for the lock: a `time`, or forever (default: not at all)")
-	flags.StringVar(&q.owner, "owner", "", "`name` of the holder, shown to others (default host:pid)")
-	flags.BoolVar(&q.fence, "fence", false, "get a fencing token: a number that grows with each lock on the key")
+	q.Register(c)
+	flags.Var(&q.Wait, "wait", "how long to wait for the lock: a `time`, or forever (default: not at all)")
+	flags.BoolVar(&q.Fence, "fence", false, "get a fencing token: a number that grows with each lock on the key")
 	return c
 }
 
@@ -121,8 +111,8 @@ nodes answered. In that case the lock lasts at least until the time that was pri
 			return cli.NeedKeys(1, 1)(c, args)
 		}),
 		RunE: func(_ *cobra.Command, keys []string) error {
-			q.keys = keys
-			q.keys[0], q.token = cli.Unquoted(keys[0], q.token)
+			q.Keys = keys
+			q.Keys[0], q.token = cli.Unquoted(keys[0], q.token)
 			return q.renew()
 		},
 	}
@@ -132,7 +122,7 @@ nodes answered. In that case the lock lasts at least until the time that was pri
 }
 
 func (q *acquire) flags(c *cobra.Command) {
-	c.Flags().DurationVar(&q.ttl, "ttl", 0, "how long the lock lasts; it has to be given")
+	c.Flags().DurationVar(&q.TTL, "ttl", 0, "how long the lock lasts; it has to be given")
 	c.Flags().BoolVar(&q.json, "json", false, "print one JSON document")
 }
 
@@ -142,8 +132,8 @@ func (q *acquire) needTTL(next cobra.PositionalArgs) cobra.PositionalArgs {
 		switch {
 		case !c.Flags().Changed("ttl"):
 			return cli.UsageError(c, "--ttl is missing")
-		case q.ttl <= 0:
-			return cli.UsageError(c, fmt.Sprintf("--ttl %v is no time for a lock", phrase.Duration(q.ttl)))
+		case q.TTL <= 0:
+			return cli.UsageError(c, fmt.Sprintf("--ttl %v is no time for a lock", phrase.Duration(q.TTL)))
 		}
 		return next(c, args)
 	}
@@ -151,17 +141,9 @@ func (q *acquire) needTTL(next cobra.PositionalArgs) cobra.PositionalArgs {
 
 func (q *acquire) acquire() error {
 	signal.Ignore(syscall.SIGPIPE) // without a reader we still have to release the lock
-	opts := append(q.shared.Options(), q.holders.Option())
-	if q.owner != "" {
-		opts = append(opts, redlock.Owner(q.owner))
-	}
-	own := []redlock.Option{q.pause.Option(q.tell)}
-	if q.fence {
-		own = append(own, redlock.WithFencing())
-	}
 	return q.app.WithNodes(func(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
-		lock, err := q.take(q.app.Outer().Admit(ctx, l, q.keys[0], q.shared), s, l, opts)
-		switch err = cli.SuggestWait(cli.NameHolder(l, q.keys, q.holders, q.shared, q.app.Outer(), err)); {
+		lock, err := q.take(q.app.Outer().Admit(ctx, l, q.Keys[0], q.Shared), s, l)
+		switch err = cli.SuggestWait(q.NameHolder(l, q.app.Outer(), err)); {
 		case errors.Is(err, redlock.ErrHeld):
 			return cli.Exit(cli.ExitHeld, err)
 		case err != nil:
@@ -172,7 +154,7 @@ func (q *acquire) acquire() error {
 			return errors.Join(err, lock.Release(context.Background()))
 		}
 		return nil
-	}, own...)
+	}, q.LockerOptions(q.tell)...)
 }
 
 // awaitAllNodes gives the nodes behind the quorum their time to store the lock. Nobody renews it,
@@ -187,15 +169,13 @@ func awaitAllNodes(ctx context.Context, lock *redlock.Lock, s cli.Settings) {
 	}
 }
 
-func (q *acquire) take(
-	ctx context.Context, s cli.Settings, l *redlock.Locker, opts []redlock.AcquireOption,
-) (*redlock.Lock, error) {
-	if limit := q.wait.Option(); limit != nil {
-		onWait, stop := cli.TellOutages(&q.pause, func(err error) { q.tell(cli.ErrorLine(s.Explain(err))) })
+func (q *acquire) take(ctx context.Context, s cli.Settings, l *redlock.Locker) (*redlock.Lock, error) {
+	if q.Wait.IsOn() {
+		onWait, stop := cli.TellOutages(&q.Pause, func(err error) { q.tell(cli.ErrorLine(s.Explain(err))) })
 		defer stop()
-		return l.AcquireAll(ctx, q.keys, q.ttl, append(opts, limit, onWait)...)
+		return l.AcquireAll(ctx, q.Keys, q.TTL, append(q.AcquireOptions(), onWait)...)
 	}
-	return cli.TryAcquire(ctx, l, &q.pause, q.keys, q.holders, q.ttl, opts...)
+	return q.TryAcquire(ctx, l, q.AcquireOptions()...)
 }
 
 // tell prints a line for people. It stays out of the output, which a shell or a JSON parser reads.
@@ -203,15 +183,15 @@ func (q *acquire) tell(line string) { _, _ = fmt.Fprintln(q.app.Err, line) }
 
 func (q *acquire) renew() error {
 	return q.app.WithNodes(func(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
-		lock, err := resume(ctx, s, l, q.keys[0], q.token, q.ttl)
+		lock, err := resume(ctx, s, l, q.Keys[0], q.token, q.TTL)
 		if err == nil { // store the key again on nodes that have lost it
-			if failure := dropin.RenewOnce(ctx, lock, q.ttl); errors.Is(failure, redlock.ErrLost) {
+			if failure := dropin.RenewOnce(ctx, lock, q.TTL); errors.Is(failure, redlock.ErrLost) {
 				err = failure
 			}
 		}
 		switch {
 		case errors.Is(err, redlock.ErrLost):
-			return cli.Exit(cli.ExitNo, fmt.Errorf("this token does not hold %q any more", q.keys[0]))
+			return cli.Exit(cli.ExitNo, fmt.Errorf("this token does not hold %q any more", q.Keys[0]))
 		case err != nil:
 			return cli.Refused(err)
 		}
@@ -236,7 +216,7 @@ func (q *acquire) print(lock *redlock.Lock) error {
 		Key: lock.Key(), Token: lock.Token(), Fence: lock.Fence(), Nodes: lock.Nodes(),
 		Until: lock.Until().UTC().Truncate(time.Millisecond),
 	}
-	if q.holders != 0 {
+	if q.Holders != 0 {
 		g.Permit = new(lock.Permit())
 	}
 	if q.json {

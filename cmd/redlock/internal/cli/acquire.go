@@ -15,7 +15,8 @@ import (
 
 // Wait is the value of --wait: a time, or forever. Without it there is one attempt.
 type Wait struct {
-	limit *time.Duration // 0: none
+	text   string
+	option redlock.AcquireOption // nil for one attempt
 }
 
 const forever = "forever"
@@ -28,51 +29,36 @@ func (w *Wait) Set(text string) error {
 	d, err := time.ParseDuration(text)
 	switch {
 	case text == forever:
-		w.limit = new(time.Duration)
+		w.option = redlock.WaitForever()
 	case err != nil || d < 0:
 		return errors.New("neither a time nor forever")
 	case d == 0:
-		w.limit = nil
+		w.option = nil
 	default:
-		w.limit = &d
+		w.option = redlock.Wait(d)
 	}
+	w.text = text
 	return nil
 }
 
 // Type names the value in errors.
 func (w *Wait) Type() string { return "wait" }
 
-func (w *Wait) String() string {
-	switch {
-	case w.limit == nil:
-		return ""
-	case *w.limit == 0:
-		return forever
-	}
-	return w.limit.String()
-}
+func (w *Wait) String() string { return w.text }
 
-// Option returns the option for the library, or nil for one attempt.
-func (w *Wait) Option() redlock.AcquireOption {
-	if w.limit == nil {
-		return nil
-	}
-	return redlock.Wait(*w.limit)
-}
+// IsOn reports whether there is more than one attempt.
+func (w *Wait) IsOn() bool { return w.option != nil }
 
 // patienceWithNodes is how long TryAcquire repeats an attempt if too few nodes answer.
 const patienceWithNodes = 2 * time.Second
 
 // TryAcquire does not wait for a holder, but it has patience with the nodes. A busy
-// machine or network may be slow for a moment. A wait for l's pause p does not use up that patience.
-func TryAcquire(
-	ctx context.Context, l *redlock.Locker, p *Pause, keys []string, h Holders, ttl time.Duration,
-	opts ...redlock.AcquireOption,
-) (*redlock.Lock, error) {
+// machine or network may be slow for a moment. A wait for l's pause does not use up that patience.
+func (r *Request) TryAcquire(ctx context.Context, l *redlock.Locker, opts ...redlock.AcquireOption) (*redlock.Lock, error) {
 	for begun := time.Now(); ; {
-		lock, err := l.TryAcquireAll(ctx, keys, ttl, opts...)
-		isOutage := errors.Is(err, redlock.ErrNoQuorum) || MayBeOwnRefusal(l, keys, h, err)
-		if !isOutage || p.since(begun) > patienceWithNodes {
+		lock, err := l.TryAcquireAll(ctx, r.Keys, r.TTL, opts...)
+		isOutage := errors.Is(err, redlock.ErrNoQuorum) || r.MayBeOwnRefusal(l, err)
+		if !isOutage || r.Pause.since(begun) > patienceWithNodes {
 			return lock, err
 		}
 		if !clock.Sleep(ctx, 50*time.Millisecond+rand.N(100*time.Millisecond)) {
@@ -81,7 +67,7 @@ func TryAcquire(
 	}
 }
 
-// SuggestWait adds the advice to wait to the result of [NameHolder], if waiting would help. It is not for scheduled jobs,
+// SuggestWait adds the advice to wait to the result of [Request.NameHolder], if waiting would help. It is not for scheduled jobs,
 // which would then run on every machine in turn.
 func SuggestWait(err error) error {
 	held, isNamed := errors.AsType[*heldError](err)

@@ -12,12 +12,12 @@ import (
 
 // MayBeOwnRefusal reports whether err may be a refusal by the token of an earlier attempt of l, which a node has executed
 // although the attempt timed out. The token may be gone by now, so only another holder rules that out.
-func MayBeOwnRefusal(l *redlock.Locker, keys []string, h Holders, err error) bool {
+func (r *Request) MayBeOwnRefusal(l *redlock.Locker, err error) bool {
 	if !errors.Is(err, redlock.ErrHeld) || seam.LayersOf(l).Dead.IsEmpty() {
 		return false
 	}
 	mayBeFree := func(s *redlock.State) bool { return !s.Held || isOwnDeadToken(l, s) }
-	for _, permits := range inspectKeys(l, keys, h) {
+	for _, permits := range r.inspectKeys(l) {
 		if permits != nil && !slices.ContainsFunc(permits, mayBeFree) {
 			return false
 		}
@@ -25,7 +25,7 @@ func MayBeOwnRefusal(l *redlock.Locker, keys []string, h Holders, err error) boo
 	return true
 }
 
-// blockedByOwnToken returns an ErrNoQuorum if a failed attempt of l holds a key in the result of [inspectKeys]. The cause
+// blockedByOwnToken returns an ErrNoQuorum if a failed attempt of l holds a key in the result of [Request.inspectKeys]. The cause
 // is an outage, and no command runs under that token.
 func blockedByOwnToken(l *redlock.Locker, found [][]*redlock.State) error {
 	for _, s := range slices.Concat(found...) {

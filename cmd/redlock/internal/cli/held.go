@@ -18,36 +18,36 @@ const askHolder = 2 * time.Second
 // NameHolder adds the holder of the lock to a refusal. If the key has a value that is no lock, it
 // returns an error that says so: waiting would not help. A refusal by a failed attempt of l becomes an
 // ErrNoQuorum. Other errors stay as they are. IsSameJob tells more about the result.
-func NameHolder(l *redlock.Locker, keys []string, h Holders, reader Shared, outer Outer, err error) error {
+func (r *Request) NameHolder(l *redlock.Locker, outer Outer, err error) error {
 	if errors.Is(err, jobretry.ErrHasRun) {
 		return sameJobError{err}
 	}
 	if !errors.Is(err, redlock.ErrHeld) {
 		return err
 	}
-	found := inspectKeys(l, keys, h)
+	found := r.inspectKeys(l)
 	if own := outer.explain(found, err); own != nil {
 		return own
 	}
 	if outage := blockedByOwnToken(l, found); outage != nil {
 		return outage
 	}
-	named := nameHolder(found, reader, err)
-	if !bool(reader) && isOneJob(found) {
+	named := nameHolder(found, r.Shared, err)
+	if !r.Shared && isOneJob(found) {
 		return sameJobError{named}
 	}
 	return named
 }
 
 // inspectKeys returns the permits of each key, or nil for a key about which too few nodes answered.
-func inspectKeys(l *redlock.Locker, keys []string, h Holders) [][]*redlock.State {
+func (r *Request) inspectKeys(l *redlock.Locker) [][]*redlock.State {
 	ctx, cancel := context.WithTimeout(context.Background(), askHolder)
 	defer cancel()
-	found := make([][]*redlock.State, len(keys))
+	found := make([][]*redlock.State, len(r.Keys))
 	var asking sync.WaitGroup
-	for i, key := range keys {
+	for i, key := range r.Keys {
 		asking.Go(func() { // together, because a hung node delays each answer
-			if permits, err := l.InspectPermits(ctx, key, h.Permits()); err == nil {
+			if permits, err := l.InspectPermits(ctx, key, r.Permits()); err == nil {
 				found[i] = permits
 			}
 		})
@@ -57,13 +57,13 @@ func inspectKeys(l *redlock.Locker, keys []string, h Holders) [][]*redlock.State
 }
 
 // nameHolder describes the first key that explains the refusal.
-func nameHolder(found [][]*redlock.State, reader Shared, refusal error) error {
+func nameHolder(found [][]*redlock.State, reader bool, refusal error) error {
 	for _, permits := range found {
 		if permits == nil {
 			continue
 		}
 		key := permits[0].Key
-		if bool(reader) && IsOpenToReaders(permits[0]) {
+		if reader && IsOpenToReaders(permits[0]) {
 			return &heldError{key: key, state: "closed to new readers, because " + WritersTurn, err: refusal}
 		}
 		if o := OccupantsOf(permits); o.String() != "" {

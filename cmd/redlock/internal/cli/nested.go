@@ -27,8 +27,8 @@ func (a *App) Outer() Outer {
 // Admit returns the ctx for acquiring key. If the caller and an outer lock are both readers of key, the caller does not
 // wait behind a writer, because that writer waits for the outer lock. The same applies if the nodes do not tell, since
 // overtaking a writer does less harm than a deadlock.
-func (o Outer) Admit(ctx context.Context, l *redlock.Locker, key string, reader Shared) context.Context {
-	if !bool(reader) || !slices.ContainsFunc(o, wire.IsReader) {
+func (o Outer) Admit(ctx context.Context, l *redlock.Locker, key string, reader bool) context.Context {
+	if !reader || !slices.ContainsFunc(o, wire.IsReader) {
 		return ctx
 	}
 	if state, err := l.Inspect(ctx, key); err == nil && !o.holds(state) {

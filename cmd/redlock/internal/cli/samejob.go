@@ -8,7 +8,7 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// IsSameJob reports whether [NameHolder] has found that the refused job runs or has run elsewhere. That
+// IsSameJob reports whether [Request.NameHolder] has found that the refused job runs or has run elsewhere. That
 // is so if each permit is held, on all keys, by one exclusive lock of this library. It is false in
 // doubt, and for a reader, which is never refused because of its like.
 func IsSameJob(err error) bool {
@@ -20,7 +20,7 @@ type sameJobError struct{ error }
 
 func (e sameJobError) Unwrap() error { return e.error }
 
-// isOneJob is [IsSameJob] for the result of [inspectKeys].
+// isOneJob is [IsSameJob] for the result of [Request.inspectKeys].
 func isOneJob(found [][]*redlock.State) bool {
 	for _, permits := range found {
 		if permits == nil {

@@ -1,46 +1,12 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/spf13/cobra"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
-
-// Shared is the value of --shared.
-type Shared bool
-
-// Register adds the flag to a command.
-func (s *Shared) Register(c *cobra.Command) {
-	c.Flags().BoolVarP((*bool)(s), "shared", "s", false,
-		"hold the key as a reader, beside any number of other readers")
-}
-
-// Check refuses what a reader cannot have in any command.
-func (s Shared) Check(keys []string, h Holders, fence bool) error {
-	switch {
-	case !bool(s):
-	case len(keys) > 1:
-		return errors.New("--shared takes one key")
-	case h.Permits() > 1:
-		return errors.New("give either --shared or --holders: readers are not counted")
-	case fence:
-		return errors.New("give either --shared or --fence: readers have no fencing token")
-	}
-	return nil
-}
-
-// Options returns the options for the library.
-func (s Shared) Options() []redlock.AcquireOption {
-	if !s {
-		return nil
-	}
-	return []redlock.AcquireOption{redlock.Shared()}
-}
 
 // WritersTurn is why a reader is refused on a key that [IsOpenToReaders].
 const WritersTurn = "it is a writer's turn"

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -23,33 +22,26 @@ const (
 
 // run is one `redlock run`.
 type run struct {
+	cli.Request
 	app     *cli.App
 	nodes   cli.Settings
 	outer   cli.Outer
 	locker  *redlock.Locker
-	keys    []string
 	command []string
 
 	messages *printer                            // for people
 	attempt  atomic.Pointer[redlock.AttemptInfo] // the last one
-	pause    cli.Pause
 
 	detached  bool // none of the standard streams was a terminal at the start
 	granted   time.Time
 	keptUntil time.Time     // the end of minHold
 	linger    time.Duration // how long Close may take to bring the hold to the last nodes
 
-	ttl       time.Duration
-	wait      cli.Wait
-	holders   cli.Holders
-	shared    cli.Shared
 	maxHold   time.Duration
 	minHold   time.Duration
 	scheduled bool // minHold is shortHold because nobody chose it
 	retries   bool // an outage is retried as with redlock.Scheduled
 	grace     time.Duration
-	fence     bool
-	owner     string
 	verbose   bool
 	passNodes bool
 	nonblock  bool
@@ -79,14 +71,13 @@ func (r *run) cobraCommand() *cobra.Command {
 		RunE:    func(*cobra.Command, []string) error { return r.execute() },
 	}
 	flags := c.Flags()
-	flags.DurationVar(&r.ttl, "ttl", defaultTTL, "how long the lock lasts without a renewal, at least 1s")
-	flags.VarP(&r.wait, "wait", "w", "how long to wait for the lock: a `time`, or forever; also --timeout")
+	flags.DurationVar(&r.TTL, "ttl", defaultTTL, "how long the lock lasts without a renewal, at least 1s")
+	flags.VarP(&r.Wait, "wait", "w", "how long to wait for the lock: a `time`, or forever; also --timeout")
 	flags.BoolVarP(&r.nonblock, "nonblock", "n", false, "do not wait for a holder (the default)")
 	flags.BoolVarP(&r.exclusive, "exclusive", "x", false, "keep out readers and other exclusive holders (the default); also -e")
 	flags.BoolVarP(&r.exclusive, "e", "e", false, "") // pflag has one letter for each flag, and flock has two
 	flags.Lookup("e").Hidden = true
-	r.shared.Register(c)
-	r.holders.Register(c)
+	r.Register(c)
 	flags.DurationVar(&r.minHold, "min-hold", 0, "keep the key this long from the start, even if the command ends sooner")
 	flags.DurationVar(&r.maxHold, "max-hold", 0, "stop the command and end the lock within this `time` (default: no limit)")
 	flags.DurationVar(&r.grace, "grace", 0, "`time` from asking the command to stop until killing it, at most ttl/3 "+
@@ -94,8 +85,7 @@ func (r *run) cobraCommand() *cobra.Command {
 	flags.BoolVar(&r.singleChild, "single-child", false, "pass signals only to the command, not to the processes it starts")
 	flags.BoolVarP(&r.close, "close", "o", false, "release the lock when the command ends, and let its background processes run on")
 	flags.BoolVar(&r.severalKeys, "several-keys", false, "take all words before -- for keys, even those that look like a command")
-	flags.BoolVar(&r.fence, "fence", false, "set REDLOCK_FENCE to a number that grows with each lock on the key")
-	flags.StringVar(&r.owner, "owner", "", "`name` of the holder, shown to others (default host:pid)")
+	flags.BoolVar(&r.Fence, "fence", false, "set REDLOCK_FENCE to a number that grows with each lock on the key")
 	flags.BoolVar(&r.passNodes, "pass-nodes", false,
 		"leave REDLOCK_NODES and the password in the command's environment")
 	flags.BoolVarP(&r.verbose, "verbose", "v", false,
@@ -118,46 +108,45 @@ func (r *run) arguments(c *cobra.Command, args []string) error {
 	case len(args) == keys:
 		return cli.UsageError(c, "the command is missing after --: "+c.UseLine())
 	}
-	r.keys, r.command = args[:keys], args[keys:]
-	if err := cmp.Or(r.shared.Check(r.keys, r.holders, r.fence), r.settings(c.Flags().Changed)); err != nil {
+	r.Keys, r.command = args[:keys], args[keys:]
+	if err := cmp.Or(r.CheckShared(), r.settings(c.Flags().Changed)); err != nil {
 		return cli.UsageError(c, err.Error())
 	}
-	return cmp.Or(cli.CheckKeys(c, r.keys), r.holders.Check(c, r.keys), r.checkDashes(c))
+	return cmp.Or(cli.CheckKeys(c, r.Keys), r.CheckHolders(c), r.checkDashes(c))
 }
 
 func (r *run) settings(given func(flag string) bool) error {
 	if r.maxHold != 0 && !given("ttl") {
-		r.ttl = min(r.ttl, r.maxHold)
+		r.TTL = min(r.TTL, r.maxHold)
 	}
 	if !given("grace") {
-		r.grace = r.ttl / 4
+		r.grace = r.TTL / 4
 	}
 	r.retries = r.minHold > 0 && !r.nonblock && !given("wait")
-	reader := bool(r.shared)
-	if r.exitHeld == 0 && r.wait.Option() == nil && !given("min-hold") && !reader {
+	if r.exitHeld == 0 && !r.Wait.IsOn() && !given("min-hold") && !r.Shared {
 		r.minHold, r.scheduled = shortHold, true
 	}
 	switch {
-	case r.nonblock && r.wait.Option() != nil:
+	case r.nonblock && r.Wait.IsOn():
 		return errors.New("give either --nonblock or --wait")
-	case r.exclusive && r.holders.Permits() > 1:
+	case r.exclusive && r.Permits() > 1:
 		return errors.New("give either --exclusive or --holders")
 	case r.close && r.singleChild:
 		return errors.New("give either --close, which lets background processes run on, or --single-child, which ends them")
-	case reader && r.exclusive:
+	case r.Shared && r.exclusive:
 		return errors.New("give either --shared or --exclusive")
-	case reader && r.minHold != 0:
+	case r.Shared && r.minHold != 0:
 		return errors.New("give either --shared or --min-hold: a reader cannot keep other readers out")
 	case r.maxHold < 0 || r.maxHold != 0 && r.maxHold < minTTL:
 		return fmt.Errorf("--max-hold %v is below %v", phrase.Duration(r.maxHold), minTTL)
-	case r.ttl < minTTL:
-		return fmt.Errorf("--ttl %v is below %v", phrase.Duration(r.ttl), minTTL)
-	case r.maxHold != 0 && r.maxHold < r.ttl:
-		return fmt.Errorf("--max-hold %v is below --ttl %v", phrase.Duration(r.maxHold), phrase.Duration(r.ttl))
+	case r.TTL < minTTL:
+		return fmt.Errorf("--ttl %v is below %v", phrase.Duration(r.TTL), minTTL)
+	case r.maxHold != 0 && r.maxHold < r.TTL:
+		return fmt.Errorf("--max-hold %v is below --ttl %v", phrase.Duration(r.maxHold), phrase.Duration(r.TTL))
 	case r.minHold < 0:
 		return fmt.Errorf("--min-hold %v is below 0s", phrase.Duration(r.minHold))
-	case r.grace < 0 || r.grace > r.ttl/3:
-		return fmt.Errorf("--grace %v is outside 0s … %v, a third of the ttl", phrase.Duration(r.grace), round(r.ttl/3))
+	case r.grace < 0 || r.grace > r.TTL/3:
+		return fmt.Errorf("--grace %v is outside 0s … %v, a third of the ttl", phrase.Duration(r.grace), round(r.TTL/3))
 	}
 	for flag, status := range map[string]int{"held": r.exitHeld, "no-quorum": r.exitNoQuorum, "lost": r.exitLost} {
 		if status < 0 || status > 255 {
@@ -168,18 +157,12 @@ func (r *run) settings(given func(flag string) bool) error {
 }
 
 func (r *run) options() []redlock.AcquireOption {
-	options := append(r.shared.Options(), redlock.AutoRenew(), r.holders.Option())
+	options := append(r.AcquireOptions(), redlock.AutoRenew())
 	if r.maxHold != 0 {
 		options = append(options, redlock.MaxHold(r.maxHold))
 	}
 	if r.minHold != 0 {
 		options = append(options, redlock.MinHold(r.minHold))
 	}
-	if r.owner != "" {
-		options = append(options, redlock.Owner(r.owner))
-	}
-	if limit := r.wait.Option(); limit != nil {
-		options = append(options, limit)
-	}
-	return slices.Clip(options)
+	return options
 }

@@ -18,11 +18,11 @@ import (
 
 // checkDashes refuses a line in which a key other than the first seems to belong to the command.
 func (r *run) checkDashes(c *cobra.Command) error {
-	if r.severalKeys || keyname.Check(r.keys, "") != nil { // the library refuses such keys, and there may be too many to look up
+	if r.severalKeys || keyname.Check(r.Keys, "") != nil { // the library refuses such keys, and there may be too many to look up
 		return nil
 	}
-	for _, key := range r.keys[1:] {
-		isPath := isForeignPath(key, r.keys[0])
+	for _, key := range r.Keys[1:] {
+		isPath := isForeignPath(key, r.Keys[0])
 		switch {
 		// The program of such an argument may be missing from cron's PATH, or have been taken for the first key.
 		case key == "exec" || key == "run" || isPath && isFolder(key):

@@ -48,9 +48,9 @@ type guardian struct {
 const lookEvery = time.Second
 
 func newGuardian(lock heldLock, r *run) *guardian {
-	g := &guardian{lock: lock, grace: r.grace, reserve: min(r.ttl/16, 500*time.Millisecond), tell: r.tell}
+	g := &guardian{lock: lock, grace: r.grace, reserve: min(r.TTL/16, 500*time.Millisecond), tell: r.tell}
 	if r.maxHold != 0 {
-		g.maxHold, g.limit = r.maxHold, lock.Until().Add(r.maxHold-r.ttl)
+		g.maxHold, g.limit = r.maxHold, lock.Until().Add(r.maxHold-r.TTL)
 	}
 	return g
 }

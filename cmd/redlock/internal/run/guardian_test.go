@@ -126,7 +126,7 @@ func (p *stubProcess) Kill() error {
 // inWatch runs a guardian of a 20 s lock with a grace of 5 s and a reserve of 500 ms, and returns
 // what watch did.
 func inWatch(t *testing.T, act func(l *stubLock, p *stubProcess, g *guardian)) (told []string) {
-	return inWatchOf(t, &run{ttl: 20 * time.Second, grace: 5 * time.Second}, 20*time.Second, act)
+	return inWatchOf(t, &run{TTL: 20 * time.Second, grace: 5 * time.Second}, 20*time.Second, act)
 }
 
 func inWatchOf(t *testing.T, r *run, validity time.Duration, act func(l *stubLock, p *stubProcess, g *guardian)) (told []string) {
@@ -289,7 +289,7 @@ func TestTheReserveLeavesRoomForRenewalsOfAShortLock(t *testing.T) {
 	for ttl, reserve := range map[time.Duration]time.Duration{
 		time.Second: time.Second / 16, 10 * time.Second: 500 * time.Millisecond, time.Hour: 500 * time.Millisecond,
 	} {
-		assert.Equal(t, reserve, newGuardian(newStubLock(ttl), &run{ttl: ttl, app: &cli.App{}}).reserve)
+		assert.Equal(t, reserve, newGuardian(newStubLock(ttl), &run{TTL: ttl, app: &cli.App{}}).reserve)
 	}
 }
 
@@ -343,7 +343,7 @@ func TestNodesThatDoNotRenewAreNotTakenForTheEndOfMaxHold(t *testing.T) {
 }
 
 // longRun is one where the allowance for drift is larger than the guardian's reserve.
-var longRun = &run{ttl: time.Minute, grace: 15 * time.Second, maxHold: 90 * time.Second}
+var longRun = &run{TTL: time.Minute, grace: 15 * time.Second, maxHold: 90 * time.Second}
 
 const longValidity = time.Minute - time.Minute*9/100 - 2*time.Millisecond
 

@@ -41,7 +41,7 @@ func (r *run) hold(lock *redlock.Lock, signals <-chan os.Signal) error {
 	if err != nil {
 		return errors.Join(cli.Exit(child.NotStartedStatus(err), r.withHint(err)), r.free(lock))
 	}
-	if r.detached && r.wait.Option() != nil {
+	if r.detached && r.Wait.IsOn() {
 		g.ready = time.Now().Add(startupTime)
 	}
 	failed := g.watch(c, signals)
@@ -114,10 +114,10 @@ func (r *run) environment(lock *redlock.Lock) (env []string) {
 	if len(r.outer) > 0 {
 		env = append(env, cli.OuterTokensVariable+"="+strings.Join(r.outer, " "))
 	}
-	if r.fence {
+	if r.Fence {
 		env = append(env, fenceVariable+"="+strconv.FormatInt(lock.Fence(), 10))
 	}
-	if r.holders != 0 {
+	if r.Holders != 0 {
 		env = append(env, permitVariable+"="+strconv.Itoa(lock.Permit()))
 	}
 	return env

@@ -51,14 +51,14 @@ func (r *run) tryThroughOutage(ctx context.Context, begun time.Time) (*redlock.L
 		if isLate {
 			options = append(options, redlock.MinHold(max(time.Millisecond, time.Until(r.keptUntil))))
 		}
-		return cli.TryAcquire(ctx, r.locker, &r.pause, r.keys, r.holders, r.ttl, options...)
+		return r.TryAcquire(ctx, r.locker, options...)
 	}
-	call := jobretry.Call{IsOutage: func(err error) bool { return cli.MayBeOwnRefusal(r.locker, r.keys, r.holders, err) }}
+	call := jobretry.Call{IsOutage: func(err error) bool { return r.MayBeOwnRefusal(r.locker, err) }}
 	if isLate {
 		call.Late = time.Since(begun)
 	}
 	options = append(options, seam.AsJob(&call).(redlock.AcquireOption))
-	lock, err := r.locker.TryAcquireAll(ctx, r.keys, r.ttl, options...)
+	lock, err := r.locker.TryAcquireAll(ctx, r.Keys, r.TTL, options...)
 	if call.Late > 0 {
 		r.keptUntil = begun.Add(r.minHold)
 	}
@@ -77,8 +77,8 @@ const unknownRest = time.Duration(1<<63 - 1)
 // restOfHold returns the time until one permit is free on all keys. That is 0 if it has no
 // holder now, and [unknownRest] if running commands hold them all, or if the nodes do not tell.
 func (r *run) restOfHold(ctx context.Context) time.Duration {
-	rests := make([]time.Duration, r.holders.Permits())
-	for _, key := range r.keys {
+	rests := make([]time.Duration, r.Permits())
+	for _, key := range r.Keys {
 		states, err := r.locker.InspectPermits(ctx, key, len(rests))
 		if err != nil {
 			return unknownRest

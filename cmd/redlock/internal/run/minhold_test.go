@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 	"github.com/redlock-go/redlock/redlocktest"
@@ -52,7 +51,7 @@ func TestStartDoesNotTakeItsOwnDeadTokenForARun(t *testing.T) {
 func meetOwnDeadToken(t *testing.T, retries bool) {
 	for stays, want := range map[time.Duration]error{1500 * time.Millisecond: nil, time.Minute: redlock.ErrNoQuorum} {
 		world.Run(t, 1, func(t *testing.T, w *world.World) {
-			r := &run{locker: w.OpenDefault(), keys: []string{"job"}, ttl: time.Minute, minHold: time.Minute, retries: retries}
+			r := &run{locker: w.OpenDefault(), Keys: []string{"job"}, TTL: time.Minute, minHold: time.Minute, retries: retries}
 			node := w.Nodes[0]
 			var token atomic.Pointer[string]
 			node.Fail(func(command string) string {
@@ -65,7 +64,7 @@ func meetOwnDeadToken(t *testing.T, retries bool) {
 				return ""
 			})
 			_, err := r.try(t.Context())
-			err = cli.NameHolder(r.locker, r.keys, r.holders, r.shared, r.outer, err)
+			err = r.NameHolder(r.locker, r.outer, err)
 			assert.ErrorIs(t, err, want)
 			assert.NotErrorIs(t, err, redlock.ErrHeld)
 		})

@@ -23,13 +23,13 @@ type firstRun struct {
 func runOnNewServer(t *testing.T, flags string, meanwhile func(*run, *world.World)) (got firstRun) {
 	var out strings.Builder
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		r := &run{app: &cli.App{}, keys: []string{"job"}, messages: newPrinter(&out)}
+		r := &run{app: &cli.App{}, Keys: []string{"job"}, messages: newPrinter(&out)}
 		defer r.messages.close()
 		c := r.cobraCommand()
 		require.NoError(t, c.ParseFlags(strings.Fields(flags)))
 		require.NoError(t, r.settings(c.Flags().Changed))
 		w.Nodes[0].RestartEmpty()
-		r.locker = w.OpenDefault(r.pause.Option(r.tellPause), redlock.WithTrace(r.trace()))
+		r.locker = w.OpenDefault(r.Pause.Option(r.tellPause), redlock.WithTrace(r.trace()))
 		if meanwhile != nil {
 			meanwhile(r, w)
 		}

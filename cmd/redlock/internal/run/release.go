@@ -26,7 +26,7 @@ func (r *run) release(lock *redlock.Lock, status int, await func(step func() err
 	leavesHold := !frees && time.Until(r.keptUntil) > 0
 	if !leavesHold || errors.Is(err, redlock.ErrLost) {
 		if err == nil {
-			r.note("%s: released after %v", r.named(r.keys...), cli.Rounded(time.Since(r.granted)))
+			r.note("%s: released after %v", r.named(r.Keys...), cli.Rounded(time.Since(r.granted)))
 		}
 		return err
 	}
@@ -41,7 +41,7 @@ func (r *run) release(lock *redlock.Lock, status int, await func(step func() err
 	if !r.scheduled {
 		r.linger = r.nodes.Timeout()
 	}
-	r.note("%s: %s", r.named(r.keys...), cli.Ended(time.Until(r.keptUntil)))
+	r.note("%s: %s", r.named(r.Keys...), cli.Ended(time.Until(r.keptUntil)))
 	return nil
 }
 
@@ -98,7 +98,7 @@ func (r *run) free(lock *redlock.Lock) error {
 	}
 	token := wire.Released(lock.Owner(), lock.Token())
 	for _, key := range lock.Keys() {
-		again, err := r.locker.Resume(ctx, key, token, r.ttl, redlock.KeepToken(), r.holders.Option())
+		again, err := r.locker.Resume(ctx, key, token, r.TTL, redlock.KeepToken(), redlock.Permits(r.Permits()))
 		if err == nil { // or its time is over
 			_ = again.Release(ctx)
 		}

@@ -14,7 +14,7 @@ import (
 
 // job returns a run with --exit-held 0 and these flags, of which "wait" stands for --wait 0.
 func job(t *testing.T, l *redlock.Locker, hold time.Duration, flags ...string) *run {
-	r := &run{locker: l, keys: []string{"job"}, ttl: defaultTTL, minHold: hold, nonblock: slices.Contains(flags, "nonblock")}
+	r := &run{locker: l, Keys: []string{"job"}, TTL: defaultTTL, minHold: hold, nonblock: slices.Contains(flags, "nonblock")}
 	require.NoError(t, r.settings(func(flag string) bool { return slices.Contains(flags, flag) }))
 	return r
 }
@@ -75,7 +75,7 @@ func TestAJobThatOnlyTheRemainingNodeRemembersIsSkippedSilently(t *testing.T) {
 		time.Sleep(defaultTTL) // the guard is about to end
 		r := job(t, w.OpenDefault(), time.Hour, "min-hold")
 		_, err := r.try(t.Context())
-		err = cli.NameHolder(r.locker, r.keys, r.holders, false, r.outer, err)
+		err = r.NameHolder(r.locker, r.outer, err)
 		require.ErrorIs(t, err, redlock.ErrHeld)
 		require.True(t, cli.IsSameJob(err), "%v", err)
 	})

@@ -33,16 +33,13 @@ func (r *run) execute() error {
 		return err
 	}
 	r.nodes, r.outer = s, r.app.Outer()
-	if origin := s.Origin(r.keys...); origin != "" {
+	if origin := s.Origin(r.Keys...); origin != "" {
 		r.note("%s", origin)
 	}
 	if err := child.Find(r.command[0]); err != nil { // another machine may have it, so leave it the key
 		return cli.Exit(child.NotStartedStatus(err), r.withHint(err))
 	}
-	options := []redlock.Option{r.pause.Option(r.tellPause)}
-	if r.fence {
-		options = append(options, redlock.WithFencing())
-	}
+	options := r.LockerOptions(r.tellPause)
 	if r.verbose || r.app.Asks {
 		options = append(options, redlock.WithTrace(r.trace()))
 	}
@@ -52,7 +49,7 @@ func (r *run) execute() error {
 	defer func() { cli.Close(r.locker, r.linger) }()
 	lock, err := r.acquire(signals)
 	if err != nil {
-		return r.notRun(s.Explain(r.advise(cli.NameHolder(r.locker, r.keys, r.holders, r.shared, r.outer, err))))
+		return r.notRun(s.Explain(r.advise(r.NameHolder(r.locker, r.outer, err))))
 	}
 	defer r.noteLock(lock).Stop()
 	return r.hold(lock, signals)
@@ -82,10 +79,10 @@ func (r *run) acquire(signals <-chan os.Signal) (*redlock.Lock, error) {
 			}
 		}
 	})
-	if r.wait.Option() != nil && (r.verbose || r.app.Asks) {
+	if r.Wait.IsOn() && (r.verbose || r.app.Asks) {
 		listening.Go(func() { r.showWaiting(ctx, r.obstacle) })
 	}
-	lock, err := r.ask(r.outer.Admit(ctx, r.locker, r.keys[0], r.shared))
+	lock, err := r.ask(r.outer.Admit(ctx, r.locker, r.Keys[0], r.Shared))
 	r.granted = time.Now()
 	if lock != nil && r.keptUntil.IsZero() {
 		r.keptUntil = r.granted.Add(seam.LeaseOf(lock).MinHold()) // a wait for young nodes has used up a part of minHold
@@ -102,7 +99,7 @@ func (r *run) acquire(signals <-chan os.Signal) (*redlock.Lock, error) {
 }
 
 func (r *run) ask(ctx context.Context) (*redlock.Lock, error) {
-	if r.wait.Option() == nil {
+	if !r.Wait.IsOn() {
 		return r.try(ctx)
 	}
 	options := r.options()
@@ -110,11 +107,11 @@ func (r *run) ask(ctx context.Context) (*redlock.Lock, error) {
 		options = append(options, seam.WithoutCure.(redlock.AcquireOption))
 	}
 	if !r.verbose && !r.app.Asks { // or showWaiting tells
-		onWait, stop := cli.TellOutages(&r.pause, func(err error) { r.tell("%w", r.nodes.Explain(err)) })
+		onWait, stop := cli.TellOutages(&r.Pause, func(err error) { r.tell("%w", r.nodes.Explain(err)) })
 		defer stop()
 		options = append(options, onWait)
 	}
-	return r.locker.AcquireAll(ctx, r.keys, r.ttl, options...)
+	return r.locker.AcquireAll(ctx, r.Keys, r.TTL, options...)
 }
 
 // notRun gives an acquire's error its exit status. With status 0, only a message can tell that the job

@@ -26,7 +26,7 @@ func TestASignalAtTheMomentOfTheGrantLeavesNoLockBehind(t *testing.T) {
 	require.NoError(t, err)
 	defer l.Close()
 	for range 200 {
-		r := run{locker: l, keys: []string{"job"}, ttl: time.Minute}
+		r := run{locker: l, Keys: []string{"job"}, TTL: time.Minute}
 		signals := make(chan os.Signal, 1)
 		time.AfterFunc(rand.N(400*time.Microsecond), func() { signals <- syscall.SIGTERM })
 		lock, err := r.acquire(signals)
@@ -46,7 +46,7 @@ func TestACommandDoesNotStartWithALockThatIsOverAlready(t *testing.T) {
 	lock, err := l.Acquire(t.Context(), "job", 400*time.Millisecond, redlock.Wait(20*time.Second))
 	require.NoError(t, err)
 	<-lock.Done()
-	r := run{app: &cli.App{}, locker: l, keys: []string{"job"}, command: []string{"no-such-command"}, ttl: time.Second, exitLost: 9}
+	r := run{app: &cli.App{}, locker: l, Keys: []string{"job"}, command: []string{"no-such-command"}, TTL: time.Second, exitLost: 9}
 	err = r.hold(lock, nil)
 	require.Equal(t, 9, cli.StatusOf(err), "%v", err)
 	require.ErrorIs(t, err, redlock.ErrLost)
@@ -71,7 +71,7 @@ func TestACommandStartsOnlyWithTimeLeftToKillIt(t *testing.T) {
 		lock, err := l.TryAcquire(t.Context(), "job", time.Minute)
 		require.NoError(t, err)
 		now.Store(new(now.Load().Add(lock.Validity() - c.left)))
-		r := run{app: &cli.App{}, locker: l, command: []string{"no-such-command"}, ttl: c.ttl, exitLost: lost}
+		r := run{app: &cli.App{}, locker: l, command: []string{"no-such-command"}, TTL: c.ttl, exitLost: lost}
 		require.Equal(t, c.want, cli.StatusOf(r.hold(lock, nil)), "%+v", c)
 	}
 }
@@ -88,8 +88,8 @@ func TestReloadAtTheMomentOfTheGrantEndsOnlyARunWithATerminal(t *testing.T) {
 		{false, []os.Signal{hup}, 128 + int(hup)},
 	} {
 		l := redlocktest.Nodes(t, 3).Locker(redlock.WithNodeTimeout(20 * time.Second))
-		r := run{app: &cli.App{}, locker: l, command: []string{"no-such-command"}, ttl: time.Minute, detached: test.detached}
-		lock, err := l.TryAcquire(t.Context(), "job", r.ttl)
+		r := run{app: &cli.App{}, locker: l, command: []string{"no-such-command"}, TTL: time.Minute, detached: test.detached}
+		lock, err := l.TryAcquire(t.Context(), "job", r.TTL)
 		require.NoError(t, err)
 		signals := make(chan os.Signal, len(test.pending))
 		for _, s := range test.pending {
@@ -101,9 +101,9 @@ func TestReloadAtTheMomentOfTheGrantEndsOnlyARunWithATerminal(t *testing.T) {
 
 func TestValidityThatEndsBeforeTheReleaseProvesNoLoss(t *testing.T) {
 	printed(t, func(t *testing.T, r *run) {
-		lock, err := redlocktest.Nodes(t, 3).Locker().TryAcquire(t.Context(), "job", r.ttl)
+		lock, err := redlocktest.Nodes(t, 3).Locker().TryAcquire(t.Context(), "job", r.TTL)
 		require.NoError(t, err)
-		time.Sleep(r.ttl)
+		time.Sleep(r.TTL)
 		err = lock.Release(t.Context())
 		require.ErrorIs(t, err, redlock.ErrLost)
 		require.False(t, provesLoss(err, newGuardian(lock, r).left()))
@@ -111,7 +111,7 @@ func TestValidityThatEndsBeforeTheReleaseProvesNoLoss(t *testing.T) {
 }
 
 func TestTheGraceIsAQuarterOfTheTTLAndAtMostAThird(t *testing.T) {
-	r := run{ttl: 12 * time.Second}
+	r := run{TTL: 12 * time.Second}
 	require.NoError(t, r.settings(func(string) bool { return false }))
 	require.Equal(t, 3*time.Second, r.grace)
 

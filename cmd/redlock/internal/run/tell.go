@@ -52,7 +52,7 @@ func (r *run) advise(err error) error {
 	switch {
 	case r.minHold == 0 && r.exitHeld != 0:
 		return cli.SuggestWait(err)
-	case r.wait.Option() != nil, r.minHold == 0, !errors.Is(err, phrase.PauseEnds):
+	case r.Wait.IsOn(), r.minHold == 0, !errors.Is(err, phrase.PauseEnds):
 		return err
 	case r.scheduled, r.retries: // the library explains the end of its retries
 		return err
@@ -105,13 +105,13 @@ func (r *run) named(keys ...string) string {
 // noteLock tells of the grant. A lock is granted at the quorum, so the other nodes count as missing
 // only after a node timeout. The caller stops the timer.
 func (r *run) noteLock(lock *redlock.Lock) *time.Timer {
-	keys := r.named(r.keys...)
-	if r.shared {
+	keys := r.named(r.Keys...)
+	if r.Shared {
 		r.note("%s: locked as a reader", keys)
 	} else {
 		r.note("%s: locked", keys)
 	}
-	if r.holders != 0 {
+	if r.Holders != 0 {
 		r.note("%s: got permit %d", keys, lock.Permit())
 	}
 	return time.AfterFunc(r.nodes.Timeout(), func() {
@@ -133,7 +133,7 @@ func (r *run) trace() *redlock.Trace {
 			case failed:
 				r.note("%s; still trying, the lock lasts until %s", cli.Text(info.Err), info.Until.Format(time.TimeOnly))
 			default:
-				r.note("%s: renewed again", r.named(r.keys...))
+				r.note("%s: renewed again", r.named(r.Keys...))
 			}
 		},
 		NodeDown: func(node string, err error) { r.note("%s: %s", node, cli.Text(err)) },

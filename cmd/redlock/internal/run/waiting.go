@@ -37,7 +37,7 @@ func (o obstacle) isSame(other obstacle) bool {
 func (r *run) showWaiting(ctx context.Context, look func(context.Context) obstacle) {
 	defer r.messages.clear()
 	begun := time.Now()
-	last := obstacle{key: r.keys[0]}
+	last := obstacle{key: r.Keys[0]}
 	for pause := quietWait; clock.Sleep(ctx, pause); pause = time.Second {
 		now := look(ctx)
 		if ctx.Err() != nil {
@@ -62,9 +62,9 @@ func (r *run) showWaiting(ctx context.Context, look func(context.Context) obstac
 
 func (r *run) obstacle(ctx context.Context) obstacle {
 	const outage = "no quorum, still trying"
-	found := obstacle{key: r.keys[0]}
-	for _, key := range r.keys {
-		states, err := r.locker.InspectPermits(ctx, key, r.holders.Permits())
+	found := obstacle{key: r.Keys[0]}
+	for _, key := range r.Keys {
+		states, err := r.locker.InspectPermits(ctx, key, r.Permits())
 		if len(states) == 1 {
 			if blocked := cli.Blocked(states[0]); blocked != nil {
 				return obstacle{key: key, state: "not a lock, still trying", cause: blocked}
@@ -73,7 +73,7 @@ func (r *run) obstacle(ctx context.Context) obstacle {
 		if err != nil {
 			return obstacle{key: key, state: outage, cause: cmp.Or(r.lastOutage(), err)}
 		}
-		if bool(r.shared) && cli.IsOpenToReaders(states[0]) {
+		if r.Shared && cli.IsOpenToReaders(states[0]) {
 			if r.lastFailure(redlock.ErrHeld) != nil { // or it may be waiting for the nodes
 				found.state = cli.WritersTurn
 			}
@@ -87,11 +87,11 @@ func (r *run) obstacle(ctx context.Context) obstacle {
 			return found
 		}
 	}
-	if r.pause.IsOn() { // tellPause has given the details
-		return obstacle{key: r.keys[0], state: "the nodes have no vote yet"}
+	if r.Pause.IsOn() { // tellPause has given the details
+		return obstacle{key: r.Keys[0], state: "the nodes have no vote yet"}
 	}
 	if err := r.lastOutage(); err != nil { // nodes that have just restarted answer, but have no vote
-		return obstacle{key: r.keys[0], state: outage, cause: err}
+		return obstacle{key: r.Keys[0], state: outage, cause: err}
 	}
 	return found
 }

@@ -21,7 +21,7 @@ import (
 func printed(t *testing.T, f func(*testing.T, *run)) string {
 	var out strings.Builder
 	synctest.Test(t, func(t *testing.T) {
-		r := &run{app: &cli.App{}, keys: []string{"job"}, ttl: time.Minute, verbose: true, messages: newPrinter(&out)}
+		r := &run{app: &cli.App{}, Keys: []string{"job"}, TTL: time.Minute, verbose: true, messages: newPrinter(&out)}
 		defer r.messages.close()
 		f(t, r)
 	})
@@ -33,7 +33,7 @@ func TestTerminalShowsHolderInOneLineThatIsErased(t *testing.T) {
 		r.app.Asks, r.verbose, r.locker = true, false, redlocktest.Nodes(t, 3).Locker()
 		_, err := r.locker.TryAcquire(t.Context(), "job", 3*time.Second, redlock.Owner("web1"))
 		require.NoError(t, err)
-		require.NoError(t, r.wait.Set("10"))
+		require.NoError(t, r.Wait.Set("10"))
 		_, err = r.acquire(nil)
 		require.NoError(t, err)
 	})
@@ -45,10 +45,10 @@ func TestVerboseWaitTellsOnceThatTheJobHasFinished(t *testing.T) {
 	out := printed(t, func(t *testing.T, r *run) {
 		nodes := redlocktest.Nodes(t, 3)
 		r.locker = nodes.Locker()
-		lock, err := nodes.Locker().TryAcquire(t.Context(), "job", r.ttl, redlock.Owner("web1"), redlock.MinHold(time.Minute))
+		lock, err := nodes.Locker().TryAcquire(t.Context(), "job", r.TTL, redlock.Owner("web1"), redlock.MinHold(time.Minute))
 		require.NoError(t, err)
 		time.AfterFunc(5*time.Second, func() { assert.NoError(t, lock.Release(t.Context())) })
-		require.NoError(t, r.wait.Set("forever"))
+		require.NoError(t, r.Wait.Set("forever"))
 		_, err = r.acquire(nil)
 		require.NoError(t, err)
 	})
@@ -56,17 +56,17 @@ func TestVerboseWaitTellsOnceThatTheJobHasFinished(t *testing.T) {
 }
 
 func TestWaitingWriterNamesTheReadersAndWaitingReaderTheWritersTurn(t *testing.T) {
-	for shared, want := range map[cli.Shared]string{false: "held by 1 reader (web1)", true: "it is a writer's turn"} {
+	for shared, want := range map[bool]string{false: "held by 1 reader (web1)", true: "it is a writer's turn"} {
 		out := printed(t, func(t *testing.T, r *run) {
 			nodes := redlocktest.Nodes(t, 3)
-			r.shared, r.locker = shared, nodes.Locker(redlock.WithTrace(r.trace()))
-			reader, err := nodes.Locker().TryAcquire(t.Context(), "job", r.ttl, redlock.Shared(), redlock.Owner("web1"))
+			r.Shared, r.locker = shared, nodes.Locker(redlock.WithTrace(r.trace()))
+			reader, err := nodes.Locker().TryAcquire(t.Context(), "job", r.TTL, redlock.Shared(), redlock.Owner("web1"))
 			require.NoError(t, err)
 			writer, nothing := nodes.Locker(), func(context.Context, *redlock.Lock) error { return nil }
-			go func() { assert.NoError(t, writer.Do(t.Context(), "job", r.ttl, nothing, redlock.Wait(time.Minute))) }()
+			go func() { assert.NoError(t, writer.Do(t.Context(), "job", r.TTL, nothing, redlock.Wait(time.Minute))) }()
 			time.Sleep(time.Second)
 			time.AfterFunc(5*time.Second, func() { assert.NoError(t, reader.Release(t.Context())) })
-			require.NoError(t, r.wait.Set("forever"))
+			require.NoError(t, r.Wait.Set("forever"))
 			_, err = r.acquire(nil)
 			require.NoError(t, err)
 		})
@@ -76,7 +76,7 @@ func TestWaitingWriterNamesTheReadersAndWaitingReaderTheWritersTurn(t *testing.T
 
 func TestReaderThatNoNodeHasRefusedIsNotToldOfAWriter(t *testing.T) {
 	printed(t, func(t *testing.T, r *run) {
-		r.shared, r.locker = true, redlocktest.Nodes(t, 3).Locker()
+		r.Shared, r.locker = true, redlocktest.Nodes(t, 3).Locker()
 		assert.Empty(t, r.obstacle(t.Context()).state)
 	})
 }
