@@ -15,12 +15,7 @@ import (
 //
 // Send it to the guarded resource with every write. The resource must refuse a fence below the
 // largest it has seen. With Permits, each permit has fences of its own, so compare them by Permit.
-func (k *Lock) Fence() int64 {
-	if k.isZero() {
-		return 0
-	}
-	return k.lease.Fence()
-}
+func (k *Lock) Fence() int64 { return k.state().Fence() }
 
 // FenceGuard keeps stale holders away from a resource inside one process. Ask it before each write,
 // under a mutex that you keep until the write is done, and allow no other way to the resource. A

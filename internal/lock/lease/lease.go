@@ -146,6 +146,12 @@ func (l *Lease) Init(ctx context.Context, t *Table, terms Terms, permits []int, 
 	}
 }
 
+// NeverHeld returns a lease that has ended with err, and whose key and token are "". It has no nodes, so call no method
+// that sends or reads the clock, such as Err.
+func NeverHeld(err error) *Lease {
+	return &Lease{table: new(Table), keys: []any{""}, token: "", stage: dropped, err: err}
+}
+
 // Key returns the first key as it was given.
 func (l *Lease) Key() string {
 	if l.given != nil {
