@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/count"
 	"github.com/redlock-go/redlock/internal/lock/jobretry"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
@@ -50,13 +51,11 @@ func (l *Locker) findLostHold(ctx context.Context, q *request) *lease.Failure {
 }
 
 // oldNodesWithoutHold counts the nodes that have answered without a hold, and have run since then.
-func (l *Locker) oldNodesWithoutHold(key nodeset.Readings, since clock.Instant) (count int) {
-	for i, r := range key.ByNode {
-		if r.Answered && !wire.IsReleased(r.Token) && l.nodes.HasRunSince(i, since) {
-			count++
-		}
-	}
-	return count
+func (l *Locker) oldNodesWithoutHold(key nodeset.Readings, since clock.Instant) int {
+	return count.Where(l.nodes.All(), func(n *nodeset.Node) bool {
+		r := key.ByNode[n.Index]
+		return r.Answered && !wire.IsReleased(r.Token) && l.nodes.HasRunSince(n.Index, since)
+	})
 }
 
 // findHolder returns a refusal if a quorum has one token in a key, whether or not these nodes may vote. A call that does not wait for

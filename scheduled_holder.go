@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/count"
 	"github.com/redlock-go/redlock/internal/phrase"
 	"github.com/redlock-go/redlock/internal/wire"
 	"github.com/redlock-go/redlock/internal/wire/keyname"
@@ -111,11 +112,6 @@ func (l *Locker) isDead(ctx context.Context, q *request, holder *State, end cloc
 	return true
 }
 
-func (s *State) nodesWithout(token string) (count int) {
-	for _, n := range s.Nodes {
-		if n.Err == nil && n.Token != token {
-			count++
-		}
-	}
-	return count
+func (s *State) nodesWithout(token string) int {
+	return count.Where(s.Nodes, func(n NodeState) bool { return n.Err == nil && n.Token != token })
 }

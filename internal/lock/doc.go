@@ -6,6 +6,7 @@
 //	round    one call to each node, and the count of their votes (tally.go)
 //	nodeset  the nodes together: restarts, timeouts, their order for a key
 //	guard    which votes must not count, because a node may have lost keys
+//	count    how many elements of a slice meet a condition
 //
 // These only decide who asks, and when:
 //

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/lock/count"
 	"github.com/redlock-go/redlock/internal/lock/round"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -96,12 +97,7 @@ func (f *Failure) IsSplit() bool { return f != nil && f.IsTie() && !f.Denied }
 
 // IsFinal reports whether no further attempt can succeed, because the clients of too many nodes may give the lock two keys.
 func (f *Failure) IsFinal() bool {
-	misnamed := 0
-	for _, reason := range f.Reasons {
-		if errors.Is(reason, wire.ErrMisnamed) {
-			misnamed++
-		}
-	}
+	misnamed := count.Where(f.Reasons, func(reason error) bool { return errors.Is(reason, wire.ErrMisnamed) })
 	return misnamed > f.Tally.Nodes-f.Tally.Quorum
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/count"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/lock/waiting"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -199,13 +200,7 @@ func (l *Lease) MinHold() time.Duration { return l.minHold }
 func (l *Lease) MayBeOnQuorum() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	n := 0
-	for _, p := range l.on {
-		if p.mayHold() {
-			n++
-		}
-	}
-	return n >= l.nodes.Quorum
+	return count.Where(l.on, presence.mayHold) >= l.nodes.Quorum
 }
 
 // Until returns the last instant at which the holder may act.
@@ -266,13 +261,8 @@ func (l *Lease) Context() context.Context {
 }
 
 // countHolders counts the nodes that are known to have the token. The caller holds l.mu.
-func (l *Lease) countHolders() (n int) {
-	for _, p := range l.on {
-		if p.token == present {
-			n++
-		}
-	}
-	return n
+func (l *Lease) countHolders() int {
+	return count.Where(l.on, func(p presence) bool { return p.token == present })
 }
 
 // renewArgs returns the arguments for a call of the renew script on the keys and their fence. If former is not nil,

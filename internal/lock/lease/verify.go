@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/count"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -156,12 +157,7 @@ func (l *Lease) verify(key string, lost time.Duration) (answers int, settled boo
 				"or was resumed elsewhere, or has expired while this machine was paused")
 		}
 	}
-	holding := 0
-	for _, r := range readings.ByNode {
-		if r.Token == l.Token() {
-			holding++
-		}
-	}
+	holding := count.Where(readings.ByNode, func(r wire.Reading) bool { return r.Token == l.Token() })
 	settled = l.stage != held || holding >= l.nodes.Quorum || readings.Answered() == l.nodes.Len()
 	return readings.Answered(), settled
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/redlock-go/redlock/internal/lock/count"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -17,27 +18,22 @@ type Answers[T any] struct {
 }
 
 // Count returns how many nodes have answered.
-func (a Answers[T]) Count() (n int) {
-	for _, err := range a.Errs {
-		if err == nil {
-			n++
-		}
-	}
-	return n
+func (a Answers[T]) Count() int {
+	return count.Where(a.Errs, func(err error) bool { return err == nil })
 }
 
-// Ask sends count commands to each node, outside any lock. If silent[i] is not nil, node i is not asked, and its answers have that
+// Ask sends n commands to each node, outside any lock. If silent[i] is not nil, node i is not asked, and its answers have that
 // error. read runs on the node's goroutine. A command may run twice, or after Ask has returned. Ask fails only if ctx ends.
 func Ask[T any](
 	ctx context.Context, s *Set, silent []error,
-	count int, command func(i, node int) []any, read func(reply wire.Value, err error) (T, error),
+	n int, command func(i, node int) []any, read func(reply wire.Value, err error) (T, error),
 ) ([]Answers[T], error) {
-	all, timeout := make([]Answers[T], count), askTimeouts*s.Timeout()
+	all, timeout := make([]Answers[T], n), askTimeouts*s.Timeout()
 	for i := range all {
 		all[i] = Answers[T]{make([]T, s.Len()), slices.Repeat([]error{TimeoutError(timeout)}, s.Len())}
 	}
 	q := questions[T]{
-		count: count, command: command, silent: silent, timeout: timeout, read: read,
+		count: n, command: command, silent: silent, timeout: timeout, read: read,
 		record: func(i, node int, value T, err error) bool {
 			all[i].Values[node], all[i].Errs[node] = value, err
 			return false

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/lock/count"
 	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -30,8 +31,9 @@ type Readings struct {
 // OnQuorum returns a Reading with the token that a quorum of the nodes holds. Its TTL and its fence are each the
 // largest value that a quorum of these nodes reaches. OnQuorum returns the zero Reading if no token is on a quorum.
 func (r Readings) OnQuorum(quorum int) wire.Reading {
-	holders := r.holders()
-	if len(holders) < quorum {
+	// A quorum is a majority, so the readings that are left all have the same token.
+	holders := slices.DeleteFunc(slices.Clone(r.ByNode), func(other wire.Reading) bool { return r.agreeingWith(other) < quorum })
+	if len(holders) == 0 {
 		return wire.Reading{}
 	}
 	slices.SortFunc(holders, func(a, b wire.Reading) int {
@@ -43,20 +45,9 @@ func (r Readings) OnQuorum(quorum int) wire.Reading {
 	return holder
 }
 
-// holders returns the readings with the most common token.
-func (r Readings) holders() (most []wire.Reading) {
-	byToken := make(map[string][]wire.Reading)
-	for _, reading := range r.ByNode {
-		if !reading.Holds {
-			continue
-		}
-		same := append(byToken[reading.Token], reading)
-		byToken[reading.Token] = same
-		if len(same) > len(most) {
-			most = same
-		}
-	}
-	return most
+// agreeingWith returns how many nodes hold the token of a reading, and 0 if that has none.
+func (r Readings) agreeingWith(a wire.Reading) int {
+	return count.Where(r.ByNode, func(b wire.Reading) bool { return a.Holds && b.Holds && a.Token == b.Token })
 }
 
 // As returns the readings as the given reader sees them: on each node that has the reader, its token replaces the marker.
@@ -69,13 +60,8 @@ func (r Readings) As(reader string) Readings {
 }
 
 // Answered returns how many nodes have reported what the key holds.
-func (r Readings) Answered() (n int) {
-	for _, reading := range r.ByNode {
-		if reading.Answered {
-			n++
-		}
-	}
-	return n
+func (r Readings) Answered() int {
+	return count.Where(r.ByNode, func(reading wire.Reading) bool { return reading.Answered })
 }
 
 // Inspect asks all nodes who holds the keys, and waits for the answers until the timeout. It returns one Readings for

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/lock/count"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -17,13 +18,8 @@ type Survey struct {
 func (v *Survey) IsPending(i int) bool { return v.Holders[i] == nil && v.Errs[i] == nil }
 
 // Count returns on how many nodes key k has this holder.
-func (v *Survey) Count(k int, holder wire.Holder) (n int) {
-	for _, holders := range v.Holders {
-		if holders != nil && holders[k] == holder {
-			n++
-		}
-	}
-	return n
+func (v *Survey) Count(k int, holder wire.Holder) int {
+	return count.Where(v.Holders, func(holders []wire.Holder) bool { return holders != nil && holders[k] == holder })
 }
 
 // Survey asks all nodes who holds the keys, with one command for each node. After each answer it runs the given callback,
@@ -69,7 +65,8 @@ func (s *Set) AreHeld(ctx context.Context, keys []string, except wire.Holder, ti
 			fewest = min(fewest, v.agreeing(k, except))
 		}
 		held = fewest >= s.Quorum
-		return held || fewest+v.pending() < s.Quorum
+		pending := count.Where(s.nodes, func(n *Node) bool { return v.IsPending(n.Index) })
+		return held || fewest+pending < s.Quorum
 	})
 	return held
 }
@@ -82,13 +79,4 @@ func (v *Survey) agreeing(k int, except wire.Holder) (most int) {
 		}
 	}
 	return most
-}
-
-func (v *Survey) pending() (n int) {
-	for i := range v.Holders {
-		if v.IsPending(i) {
-			n++
-		}
-	}
-	return n
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/redlock-go/redlock/internal/lock/count"
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -66,12 +67,7 @@ func (v *Vacancies) count(quorum int) (decided bool) {
 	v.free, v.isOutage = v.free[:0], len(voters)+pending < quorum
 	mayBeFree := false
 	for _, permit := range v.permits {
-		lacking := 0
-		for _, i := range voters {
-			if v.isFree(i, permit) {
-				lacking++
-			}
-		}
+		lacking := count.Where(voters, func(i int) bool { return v.isFree(i, permit) })
 		if lacking >= quorum {
 			v.free = append(v.free, permit)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/count"
 )
 
 // NoGate means that there is no gate. It is used in place of a node's number.
@@ -264,13 +265,8 @@ func (s *Lines) blocks(c *Caller) *line {
 // sitsIn reports whether a caller that is not seated has kept a place in the line.
 func (c *Caller) sitsIn(ln *line) bool { return len(c.Places) == 1 && c.Places[0].line == ln }
 
-func (ln *line) used() (n int) {
-	for _, p := range ln.places {
-		if p.state != vacant {
-			n++
-		}
-	}
-	return n
+func (ln *line) used() int {
+	return count.Where(ln.places, func(p *Place) bool { return p.state != vacant })
 }
 
 // sit gives a place in each line to a caller that nothing blocks. mu is held.
