@@ -266,6 +266,11 @@ func (t *Timer) Stop() {
 
 // Receive returns the next value from c. It returns false if this process runs for d without one, or if ctx ends.
 func Receive[T any](ctx context.Context, p *Pulse, d time.Duration, c <-chan T) (value T, ok bool) {
+	return ReceiveUntil(ctx, nil, p, d, c)
+}
+
+// ReceiveUntil is like Receive, but also returns false once stop is closed.
+func ReceiveUntil[T any](ctx context.Context, stop <-chan struct{}, p *Pulse, d time.Duration, c <-chan T) (value T, ok bool) {
 	limit := p.Timer(d)
 	defer limit.Stop()
 	for {
@@ -273,6 +278,8 @@ func Receive[T any](ctx context.Context, p *Pulse, d time.Duration, c <-chan T) 
 		case value = <-c:
 			return value, true
 		case <-ctx.Done():
+			return value, false
+		case <-stop:
 			return value, false
 		case <-limit.C:
 			if limit.Over() {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -87,23 +88,12 @@ func (s *Set) Sleep(ctx context.Context, d time.Duration) error {
 	return s.Err(ctx)
 }
 
-// Receive returns the next value from c, or the zero value at the deadline. It returns ctx.Err() if ctx ends the wait,
-// and ErrClosed if Shutdown does.
-func Receive[T any](ctx context.Context, s *Set, by Deadline, c <-chan T) (value T, err error) {
-	limit := s.Pulse.Timer(max(time.Microsecond, s.Left(by)))
-	defer limit.Stop()
-	for {
-		select {
-		case value = <-c:
-			return value, nil
-		case <-limit.C:
-			if limit.Over() {
-				return value, nil
-			}
-		case <-ctx.Done():
-			return value, ctx.Err()
-		case <-s.ctx.Done():
-			return value, ErrClosed
-		}
+// Receive returns the next value from c. At the deadline, or if ctx or Shutdown ends the wait, it returns the zero value and
+// the result of [Set.Err].
+func Receive[T any](ctx context.Context, s *Set, by Deadline, c <-chan T) (T, error) {
+	value, ok := pulse.ReceiveUntil(ctx, s.ctx.Done(), s.Pulse, max(time.Microsecond, s.Left(by)), c)
+	if !ok {
+		return value, s.Err(ctx)
 	}
+	return value, nil
 }

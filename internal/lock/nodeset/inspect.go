@@ -72,18 +72,14 @@ func (r Readings) Answered() int {
 func (s *Set) Inspect(
 	ctx context.Context, keys []string, timeout time.Duration, enough func(all []Readings, latest int) bool,
 ) ([]Readings, error) {
-	commands := make([][]any, len(keys))
-	for k, key := range keys {
-		commands[k] = wire.InspectArgs(s.cfg.Scripts.Inspect, key, "")
-	}
-	return s.inspect(ctx, commands, timeout, enough, false)
+	return s.inspect(ctx, len(keys), func(k int) (key, token string) { return keys[k], "" }, timeout, enough, false)
 }
 
 // InspectAs is like Inspect for one key, and returns the key as the holder of token sees it: a reader finds its own token where
 // other clients find the marker of all readers. The holder may still be working under a lost lock until InspectAs returns. So once
 // a quorum has answered, the timeout runs in real time, and a busy process does not stretch the wait for the remaining nodes.
 func (s *Set) InspectAs(ctx context.Context, key, token string) (Readings, error) {
-	all, err := s.inspect(ctx, [][]any{wire.InspectArgs(s.cfg.Scripts.Inspect, key, token)}, s.TimeToVerify(), nil, true)
+	all, err := s.inspect(ctx, 1, func(int) (string, string) { return key, token }, s.TimeToVerify(), nil, true)
 	if err != nil {
 		return Readings{}, err
 	}
@@ -96,12 +92,7 @@ func (s *Set) InspectAs(ctx context.Context, key, token string) (Readings, error
 // InspectEach asks for n keys, each for the holder of a token. After each answer it calls heed with all readings of that key. It returns
 // when heed returns true, at a short timeout, or after Shutdown. A replica counts as silent, because it may lack what its primary has.
 func (s *Set) InspectEach(n int, keyOf func(i int) (key, token string), heed func(i int, readings []wire.Reading) (enough bool)) {
-	commands := make([][]any, n)
-	for i := range commands {
-		key, token := keyOf(i)
-		commands[i] = wire.InspectArgs(s.cfg.Scripts.Inspect, key, token)
-	}
-	_, _ = s.inspect(s.ctx, commands, s.TimeToVerify(), func(all []Readings, i int) bool {
+	_, _ = s.inspect(s.ctx, n, keyOf, s.TimeToVerify(), func(all []Readings, i int) bool {
 		for _, n := range s.nodes {
 			if n.IsReplica() {
 				all[i].ByNode[n.Index] = wire.Reading{}
@@ -112,14 +103,17 @@ func (s *Set) InspectEach(n int, keyOf func(i int) (key, token string), heed fun
 }
 
 func (s *Set) inspect(
-	ctx context.Context, commands [][]any, timeout time.Duration, enough func(all []Readings, latest int) bool, isUrgent bool,
+	ctx context.Context, n int, keyOf func(k int) (key, token string),
+	timeout time.Duration, enough func(all []Readings, latest int) bool, isUrgent bool,
 ) ([]Readings, error) {
-	all := make([]Readings, len(commands))
+	all, commands := make([]Readings, n), make([][]any, n)
 	for k := range all {
+		key, token := keyOf(k)
+		commands[k] = wire.InspectArgs(s.cfg.Scripts.Inspect, key, token)
 		all[k].ByNode = slices.Repeat([]wire.Reading{{Err: TimeoutError(timeout)}}, len(s.nodes))
 	}
 	q := questions[wire.Reading]{
-		count: len(commands), command: func(k, _ int) []any { return commands[k] },
+		count: n, command: func(k, _ int) []any { return commands[k] },
 		timeout: timeout, endsWithShutdown: enough != nil,
 		read: func(reply wire.Value, err error) (wire.Reading, error) { return wire.ReadInspection(reply, err), nil },
 		record: func(k, node int, reading wire.Reading, _ error) bool {

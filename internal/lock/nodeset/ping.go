@@ -33,7 +33,7 @@ func (s *Set) Ping(ctx context.Context, unheard error) (Answers[wire.Value], err
 		ask(i, 0)
 	}
 	for open := s.Len(); open > 0 && answers.Count() < s.Quorum; {
-		p, _ := Receive(ctx, s, limit, pongs) // after Shutdown, it may report its deadline instead of ErrClosed
+		p, _ := Receive(ctx, s, limit, pongs)
 		if p == nil {
 			break
 		}
