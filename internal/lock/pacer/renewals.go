@@ -15,8 +15,7 @@ type Renewals[L comparable] struct {
 
 	mu      sync.Mutex
 	pacer   Pacer[L]
-	timer   *time.Timer // starts run; nil until a lock has to wait
-	running bool        // run has been started, or will be by the timer
+	running bool // run has been started, or will be by a timer
 }
 
 // NewRenewals returns Renewals with nothing in flight. place is the same as for New. launch is
@@ -62,15 +61,10 @@ func (s *Renewals[L]) Load() (waiting, inFlight int) {
 
 // rouse starts run if locks wait. The caller holds s.mu.
 func (s *Renewals[L]) rouse() {
-	switch {
-	case s.running || s.pacer.Waiting() == 0:
-		return
-	case s.timer == nil:
-		s.timer = time.AfterFunc(0, s.run)
-	default:
-		s.timer.Reset(0)
+	if !s.running && s.pacer.Waiting() > 0 {
+		s.running = true
+		go s.run()
 	}
-	s.running = true
 }
 
 // run launches all renewals allowed now. It has its own goroutine, because callers of Enter hold locks
@@ -83,7 +77,7 @@ func (s *Renewals[L]) run() {
 		switch {
 		case k != none:
 		case pause > 0:
-			s.timer.Reset(pause)
+			time.AfterFunc(pause, s.run)
 		default:
 			s.running = false
 		}
