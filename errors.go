@@ -67,12 +67,7 @@ func (k *kind) Unwrap() error { return k.wider }
 
 // errUnconfirmed is the ErrNoQuorum of a lock that was acquired. It is no ErrNotAcquired: the work
 // may be done, and must not be tried again.
-var errUnconfirmed error = unconfirmed{}
-
-type unconfirmed struct{}
-
-func (unconfirmed) Error() string        { return ErrNoQuorum.Error() }
-func (unconfirmed) Is(target error) bool { return target == ErrNoQuorum }
+var errUnconfirmed = hide(ErrNoQuorum, ErrNotAcquired)
 
 // hide returns err with its text and all that it wraps, except that errors.Is does not find these
 // classes. If err has none of them, it is returned as it is.
@@ -358,16 +353,12 @@ func (e *QuorumError) Unwrap() []error {
 	acquires := e.Op == string(lease.OpAcquire) || e.Op == string(lease.OpResume)
 	if e.class == ErrNoQuorum && !acquires {
 		errs = append(errs, errUnconfirmed)
-	} else if e.class != nil {
+	} else {
 		errs = append(errs, e.class)
 	}
 	if e.metData {
 		errs = append(errs, phrase.MayBeData)
 	}
-	for _, err := range [...]error{e.cause, e.advice, e.cure} {
-		if err != nil {
-			errs = append(errs, err)
-		}
-	}
-	return errs
+	errs = append(errs, e.cause, e.advice, e.cure)
+	return slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/redlock-go/redlock/internal/lock/contend"
-	"github.com/redlock-go/redlock/internal/lock/waiting"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
 
@@ -61,7 +61,7 @@ func (l *Locker) outerReader(ctx context.Context, q *request) contend.Holder {
 	if !q.shared {
 		return nil
 	}
-	if waiting.HasOuterReader(ctx) {
+	if ctx.Value(seam.OuterReader{}) != nil {
 		return ctx
 	}
 	for s := scopeOf(ctx); s != nil; s = s.outer {

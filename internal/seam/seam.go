@@ -28,6 +28,9 @@ type Layers struct {
 // token is their marker. That needs none of the rights of readers, but also frees those that have come meanwhile.
 type AllReaders struct{}
 
+// OuterReader is the key of a ctx value that marks a reader which runs inside a reader of another process, as in a nested "redlock run".
+type OuterReader struct{}
+
 var (
 	// WithSecrets returns a redlock.Option for Open, with the secrets of each URL.
 	WithSecrets func(secrets []address.Secrets) any

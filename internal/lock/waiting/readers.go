@@ -1,8 +1,6 @@
 package waiting
 
 import (
-	"context"
-
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -21,16 +19,6 @@ func NewReader(key string, nested bool) Caller {
 	c.reads, c.nested = true, nested
 	return c
 }
-
-type outerReaderKey struct{}
-
-// WithOuterReader marks ctx for a reader that runs inside a reader of another process, as in a nested "redlock run".
-func WithOuterReader(ctx context.Context) context.Context {
-	return context.WithValue(ctx, outerReaderKey{}, true)
-}
-
-// HasOuterReader reports whether ctx comes from [WithOuterReader].
-func HasOuterReader(ctx context.Context) bool { return ctx.Value(outerReaderKey{}) != nil }
 
 func readersOf(key string) lineID { return lineID{Key: key, permits: 1, reads: true} }
 

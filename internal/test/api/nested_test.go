@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/lock/waiting"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -91,7 +91,7 @@ func TestOnlyAHeldReaderOfTheSameKeyAdmitsANestedOne(t *testing.T) {
 		require.NoError(t, under(held))
 		require.NoError(t, under(held, otherKey, released))
 		require.ErrorIs(t, under(released, otherKey, otherPrefix), redlock.ErrHeld)
-		require.NoError(t, l.TryDo(waiting.WithOuterReader(t.Context()), "orders", time.Minute, doNothing, shared),
+		require.NoError(t, l.TryDo(context.WithValue(t.Context(), seam.OuterReader{}, true), "orders", time.Minute, doNothing, shared),
 			"the outer reader is another process")
 	})
 }

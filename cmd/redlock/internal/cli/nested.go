@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/lock/waiting"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -34,7 +34,7 @@ func (o Outer) Admit(ctx context.Context, l *redlock.Locker, key string, reader 
 	if state, err := l.Inspect(ctx, key); err == nil && !o.holds(state) {
 		return ctx
 	}
-	return waiting.WithOuterReader(ctx)
+	return context.WithValue(ctx, seam.OuterReader{}, true)
 }
 
 func (o Outer) holds(s *redlock.State) bool {
