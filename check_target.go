@@ -95,8 +95,8 @@ func (t checkTarget) Suspicions() check.Suspicions {
 	if id.Runs > 1 {
 		s.Restarted = max(0, now.Ago(id.Started))
 	}
-	if found, ok := t.node.LostTimeFound(); ok {
-		s.RanAhead = max(0, now.Ago(found))
+	if t.node.LostTime() > 0 {
+		s.RanAhead = max(0, now.Ago(t.node.LostTimeFound()))
 	}
 	return s
 }

@@ -105,12 +105,6 @@ func (l *Locker) countAttempt(ctx context.Context, q *request, elapsed time.Dura
 	}
 }
 
-func (o *observer) waitsFor(ctx context.Context, info WaitInfo) {
-	if o.trace.Waiting != nil {
-		o.trace.Waiting(ctx, info)
-	}
-}
-
 func (o *observer) waitDone(ctx context.Context, info WaitedInfo) {
 	if info.Err == nil {
 		o.waited.Add(1)

@@ -84,8 +84,9 @@ func (c *waitingCall) acquire() (*Lock, *lease.Failure) {
 }
 
 func (c *waitingCall) Waiting(attempts int, delay time.Duration, gate string) {
-	info := WaitInfo{Key: c.request.keys[0], Attempts: attempts, Delay: delay, Gate: gate}
-	c.locker.observer.waitsFor(c.ctx, info)
+	if tell := c.locker.observer.trace.Waiting; tell != nil {
+		tell(c.ctx, WaitInfo{Key: c.request.keys[0], Attempts: attempts, Delay: delay, Gate: gate})
+	}
 	c.hasWaited = true
 }
 

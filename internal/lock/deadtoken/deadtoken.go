@@ -3,6 +3,7 @@
 package deadtoken
 
 import (
+	"cmp"
 	"hash/maphash"
 	"sync"
 	"time"
@@ -33,9 +34,7 @@ var seed = maphash.MakeSeed()
 func (r *Record) Add(token string, from clock.Instant, ofJob bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.isEmpty() {
-		r.epoch = from
-	}
+	r.epoch = cmp.Or(r.epoch, from)
 	g, kept := &r.others, keptOfOthers
 	if ofJob {
 		g, kept = &r.jobs, keptOfJobs
@@ -63,7 +62,5 @@ func (r *Record) Has(token string, now clock.Instant) bool {
 func (r *Record) IsEmpty() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.isEmpty()
+	return r.jobs.young == nil && r.others.young == nil
 }
-
-func (r *Record) isEmpty() bool { return r.jobs.young == nil && r.others.young == nil }

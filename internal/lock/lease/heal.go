@@ -2,9 +2,11 @@ package lease
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -50,17 +52,10 @@ func (x *operation) shouldHeal(reason error) bool {
 		return true
 	}
 	tally := x.round.Tally()
-	conclusive := x.round.Cause() == nil && !x.lostConnection() && tally.Granted+tally.Refused >= tally.Quorum
+	hasBroken := func(n *nodeset.Node) bool { return errors.Is(x.round.Reason(n.Index), node.ErrBroken) }
+	lostConnection := slices.ContainsFunc(x.lease.nodes.All(), hasBroken)
+	conclusive := x.round.Cause() == nil && !lostConnection && tally.Granted+tally.Refused >= tally.Quorum
 	return reason == ErrMissing && conclusive
-}
-
-func (x *operation) lostConnection() bool {
-	for i := range x.lease.on {
-		if errors.Is(x.round.Reason(i), node.ErrBroken) {
-			return true
-		}
-	}
-	return false
 }
 
 // healing is one try to store a token again on a node that lacks it, for the time that the lease has left. A healing

@@ -28,7 +28,7 @@ type Node struct {
 	guard    *guard.Guard
 	hooks    Hooks
 	reading  reading
-	lostTime atomic.Pointer[lostTime] // when a key was last found to expire too early on this node, and by how much; or nil
+	lostTime atomic.Pointer[lostTime] // when a key was last found to expire too early on this node, and by how much; never nil
 	hidden   atomic.Pointer[error]    // why the node has reported no run_id; ignored once the node reports a run_id
 }
 
@@ -70,25 +70,16 @@ func (n *Node) Epoch() uint32 { return n.Ended() + uint32(n.Identity().Runs) }
 func (n *Node) SetLostTime(missing time.Duration) { n.lostTime.Store(&lostTime{n.Clock(), missing}) }
 
 // LostTime returns by how much a key was last found to expire too early on this node, or 0.
-func (n *Node) LostTime() time.Duration {
-	if lost := n.lostTime.Load(); lost != nil {
-		return lost.missing
-	}
-	return 0
-}
+func (n *Node) LostTime() time.Duration { return n.lostTime.Load().missing }
 
-// LostTimeFound returns when a key was last found to expire too early on this node, if ever.
-func (n *Node) LostTimeFound() (at clock.Instant, ok bool) {
-	if lost := n.lostTime.Load(); lost != nil {
-		return lost.at, true
-	}
-	return at, false
-}
+// LostTimeFound returns when that was. It is zero if LostTime is.
+func (n *Node) LostTimeFound() clock.Instant { return n.lostTime.Load().at }
 
 // newNode creates node i and its listener, but starts neither. It is not a method of Set, because the compiler could then
 // reach the client type of go-redis from a Locker, which slows the build of every package that uses a Locker.
 func newNode(s *Set, i int, e transport.Endpoint) *Node {
 	n := &Node{Name: e.Name, LastGate: e.LastGate, hash: hashOf(address.Canonical(e.Name)), guard: s.Guard}
+	n.lostTime.Store(new(lostTime))
 	options := node.Options{
 		Index: i, Timeout: s.cfg.Timeout, UrgentTimeout: s.cfg.UrgentTimeout, Clock: s.cfg.Now, Pulse: s.Pulse, Chance: s.Chance,
 		LoneCalls: s.cfg.LoneCalls, Closing: s.ctx.Done(),

@@ -178,10 +178,7 @@ func (p *Pace) backoff(l Loss, now clock.Instant, random float64) time.Duration 
 // time is left, over is true: the call gives up after the delay.
 func (p *Pace) Fit(delay time.Duration, now clock.Instant, random float64) (fitted time.Duration, over bool) {
 	delay = max(0, delay)
-	if !p.bounded {
-		return delay, false
-	}
-	left := max(0, p.end.Left(now))
+	left := p.Left(now)
 	switch {
 	case delay < left && !p.final:
 		return delay, false
