@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/lock/count"
 	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -30,8 +31,9 @@ type Readings struct {
 // OnQuorum returns a Reading with the token that a quorum of the nodes holds. Its TTL and its fence are each the
 // largest value that a quorum of these nodes reaches. OnQuorum returns the zero Reading if no token is on a quorum.
 func (r Readings) OnQuorum(quorum int) wire.Reading {
-	holders := r.holders()
-	if len(holders) < quorum {
+	// A quorum is a majority, so the readings that are left all have the same token.
+	holders := slices.DeleteFunc(slices.Clone(r.ByNode), func(other wire.Reading) bool { return r.agreeingWith(other) < quorum })
+	if len(holders) == 0 {
 		return wire.Reading{}
 	}
 	slices.SortFunc(holders, func(a, b wire.Reading) int {
@@ -43,20 +45,9 @@ func (r Readings) OnQuorum(quorum int) wire.Reading {
 	return holder
 }
 
-// holders returns the readings with the most common token.
-func (r Readings) holders() (most []wire.Reading) {
-	byToken := make(map[string][]wire.Reading)
-	for _, reading := range r.ByNode {
-		if !reading.Holds {
-			continue
-		}
-		same := append(byToken[reading.Token], reading)
-		byToken[reading.Token] = same
-		if len(same) > len(most) {
-			most = same
-		}
-	}
-	return most
+// agreeingWith returns how many nodes hold the token of a reading, and 0 if that has none.
+func (r Readings) agreeingWith(a wire.Reading) int {
+	return count.Where(r.ByNode, func(b wire.Reading) bool { return a.Holds && b.Holds && a.Token == b.Token })
 }
 
 // As returns the readings as the given reader sees them: on each node that has the reader, its token replaces the marker.
@@ -69,13 +60,8 @@ func (r Readings) As(reader string) Readings {
 }
 
 // Answered returns how many nodes have reported what the key holds.
-func (r Readings) Answered() (n int) {
-	for _, reading := range r.ByNode {
-		if reading.Answered {
-			n++
-		}
-	}
-	return n
+func (r Readings) Answered() int {
+	return count.Where(r.ByNode, func(reading wire.Reading) bool { return reading.Answered })
 }
 
 // Inspect asks all nodes who holds the keys, and waits for the answers until the timeout. It returns one Readings for
@@ -86,18 +72,14 @@ func (r Readings) Answered() (n int) {
 func (s *Set) Inspect(
 	ctx context.Context, keys []string, timeout time.Duration, enough func(all []Readings, latest int) bool,
 ) ([]Readings, error) {
-	commands := make([][]any, len(keys))
-	for k, key := range keys {
-		commands[k] = wire.InspectArgs(s.cfg.Scripts.Inspect, key, "")
-	}
-	return s.inspect(ctx, commands, timeout, enough, false)
+	return s.inspect(ctx, len(keys), func(k int) (key, token string) { return keys[k], "" }, timeout, enough, false)
 }
 
 // InspectAs is like Inspect for one key, and returns the key as the holder of token sees it: a reader finds its own token where
 // other clients find the marker of all readers. The holder may still be working under a lost lock until InspectAs returns. So once
 // a quorum has answered, the timeout runs in real time, and a busy process does not stretch the wait for the remaining nodes.
 func (s *Set) InspectAs(ctx context.Context, key, token string) (Readings, error) {
-	all, err := s.inspect(ctx, [][]any{wire.InspectArgs(s.cfg.Scripts.Inspect, key, token)}, s.TimeToVerify(), nil, true)
+	all, err := s.inspect(ctx, 1, func(int) (string, string) { return key, token }, s.TimeToVerify(), nil, true)
 	if err != nil {
 		return Readings{}, err
 	}
@@ -110,12 +92,7 @@ func (s *Set) InspectAs(ctx context.Context, key, token string) (Readings, error
 // InspectEach asks for n keys, each for the holder of a token. After each answer it calls heed with all readings of that key. It returns
 // when heed returns true, at a short timeout, or after Shutdown. A replica counts as silent, because it may lack what its primary has.
 func (s *Set) InspectEach(n int, keyOf func(i int) (key, token string), heed func(i int, readings []wire.Reading) (enough bool)) {
-	commands := make([][]any, n)
-	for i := range commands {
-		key, token := keyOf(i)
-		commands[i] = wire.InspectArgs(s.cfg.Scripts.Inspect, key, token)
-	}
-	_, _ = s.inspect(s.ctx, commands, s.TimeToVerify(), func(all []Readings, i int) bool {
+	_, _ = s.inspect(s.ctx, n, keyOf, s.TimeToVerify(), func(all []Readings, i int) bool {
 		for _, n := range s.nodes {
 			if n.IsReplica() {
 				all[i].ByNode[n.Index] = wire.Reading{}
@@ -126,14 +103,17 @@ func (s *Set) InspectEach(n int, keyOf func(i int) (key, token string), heed fun
 }
 
 func (s *Set) inspect(
-	ctx context.Context, commands [][]any, timeout time.Duration, enough func(all []Readings, latest int) bool, isUrgent bool,
+	ctx context.Context, n int, keyOf func(k int) (key, token string),
+	timeout time.Duration, enough func(all []Readings, latest int) bool, isUrgent bool,
 ) ([]Readings, error) {
-	all := make([]Readings, len(commands))
+	all, commands := make([]Readings, n), make([][]any, n)
 	for k := range all {
+		key, token := keyOf(k)
+		commands[k] = wire.InspectArgs(s.cfg.Scripts.Inspect, key, token)
 		all[k].ByNode = slices.Repeat([]wire.Reading{{Err: TimeoutError(timeout)}}, len(s.nodes))
 	}
 	q := questions[wire.Reading]{
-		count: len(commands), command: func(k, _ int) []any { return commands[k] },
+		count: n, command: func(k, _ int) []any { return commands[k] },
 		timeout: timeout, endsWithShutdown: enough != nil,
 		read: func(reply wire.Value, err error) (wire.Reading, error) { return wire.ReadInspection(reply, err), nil },
 		record: func(k, node int, reading wire.Reading, _ error) bool {
