@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -138,5 +139,31 @@ func TestAReleaseIsRepeatedSlowlyWhileItsSlotMovesToAServerThatIsDown(t *testing
 		added.Primary.Boot(true)
 		time.Sleep(calm)
 		require.Empty(t, added.Primary.Value(k.Key()))
+	})
+}
+
+func TestALateAcquireIsUndoneAlthoughItsSlotsNewServerHangsForManyTTLs(t *testing.T) {
+	world.Run(t, 0, func(t *testing.T, w *world.World) {
+		const ttl = 3 * time.Second
+		s := newSite(w, fakesite.Cluster, 3)
+		key, target := fakesite.KeyIn(0, "job"), s.Shards[2]
+		tokens := make(chan string, 100)
+		s.Trace = func(_, _ string, args ...any) {
+			if rest, isAcquire := strings.CutPrefix(args[0].(string), "SET "+key); isAcquire {
+				tokens <- strings.Fields(rest)[0]
+			}
+		}
+		l, _ := setUp{kind: fakesite.Cluster, byURL: true}.open(s)
+		require.NoError(t, useFreeKeys(s, l))
+		s.BeginMove(0, target)
+		thaw := target.Primary.Freeze()
+		_, err := l.TryAcquire(t.Context(), key, ttl)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		time.Sleep(10 * ttl)
+
+		thaw()
+		require.NoError(t, target.Primary.Server().Set(key, <-tokens)) // the acquire has waited in its socket
+		time.Sleep(ttl / 2)
+		require.Empty(t, target.Primary.Value(key))
 	})
 }

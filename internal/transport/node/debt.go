@@ -165,7 +165,7 @@ func (p *payment) Take(*Call) (wire.Command, bool) {
 func (p *payment) Answer(_ *Call, a Answer) {
 	if !p.debt.courtesy {
 		p.debt.Intercepted = a.Intercepted
-		p.node.settle(p.debt, a.Err == nil || a.isTurnedAway(), a.Reply.Err() != nil || a.isTurnedAway())
+		p.node.settle(p.debt, &a)
 	}
 }
 
@@ -175,7 +175,9 @@ func (a *Answer) isTurnedAway() bool { return a.Intercepted || a.Redirected && a
 
 // settle records the result of a payment. If the server refuses it, it may still be loading its
 // data, with the key among them. So the debt stays until the key has expired.
-func (n *Node) settle(d Debt, answered, refused bool) {
+func (n *Node) settle(d Debt, a *Answer) {
+	answered, refused := a.Err == nil || a.isTurnedAway(), a.Reply.Err() != nil || a.isTurnedAway()
+	hasNotArrived := a.Redirected && a.Err != nil // the server that hangs may yet run a late acquire
 	n.mu.Lock()
 	n.ledger.out--
 	if refused {
@@ -185,7 +187,7 @@ func (n *Node) settle(d Debt, answered, refused bool) {
 	}
 	switch {
 	case n.paysAll() && answered: // no second payment at the end
-	case refused && !d.Expires.Over(n.Clock()):
+	case hasNotArrived, refused && !d.Expires.Over(n.Clock()):
 		n.ledger.postpone(d, n.afterRefusal())
 		answered = false
 	default:
