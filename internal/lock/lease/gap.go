@@ -18,8 +18,9 @@ import (
 //     intact before the restore, that holds for every restart.
 //   - If another server has replaced the node, as in a failover, the replacement counts as a restart of all nodes. A
 //     new Locker may not see the replacement, and then does not wait. So under GuardBrief, which is for a single
-//     node, any other token on the node is taken to belong to a new holder. After a crash, a holder has one try to
-//     confirm its key on the new primary, so a broken connection or a stall beyond TimeForFirstRestore ends its locks.
+//     node, any other token on the node is taken to belong to a new holder, as it is on a successor whose pause is over.
+//     After a crash, a holder has one try to confirm its key on the new primary, so a broken connection or a stall
+//     beyond TimeForFirstRestore ends its locks.
 //     If the new primary refuses writes, they also end if the crashed one was back just before it.
 //   - A Cluster begins a new run when any of its primaries changes. If the lease's slot is known to have kept the
 //     token ([guard.Guard.HasKept]), there is nothing to restore, and no gap.
@@ -109,7 +110,7 @@ func (t *Table) exposedAt(i int) clock.Instant {
 func (l *Lease) noteGap(i int, outcome wire.Outcome, needed clock.Instant) {
 	id := l.nodes.Guard.Identity(i)
 	isLate := id.RestoreBy.Over(needed)
-	votedAtOnce := id.Replaced && l.nodes.Guard.Brief || id.Contested
+	votedAtOnce := id.Replaced && l.nodes.Guard.Brief || id.Contested || id.HasServedFor(l.ttl, needed)
 	switch p := &l.on[i]; {
 	case outcome == wire.Done && p.found == late && id.IsDeclared():
 		// A late restore has stored the token, but its reply was lost, and with it the reply that showed the declaration.

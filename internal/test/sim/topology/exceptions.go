@@ -24,6 +24,7 @@ var exceptions = []exception{
 	{"safety.md, Flushes: the key has moved to a Cluster's new shard", []string{OneHolder}, (*checker).isFlushOfNewShard},
 	{"limits.md, The usual causes: a former primary that stays up", []string{OneHolder, ResultIsTrue}, (*checker).hasUninformedRival},
 	{"limits.md, The usual causes: its holder has exited", []string{OneHolder}, (*checker).hasLeftWithStrayLock},
+	{"limits.md, The usual causes: the holder's Sentinel does not know yet", []string{OneHolder}, (*checker).hasStrayLockBriefly},
 	{"limits.md, Failovers: a Locker can miss two quick failovers", []string{OneHolder, ResultIsTrue}, (*checker).hasRivalThatMissedReturn},
 	{"safety.md, Held locks: a restore within 0.9 s saves the lock", []string{LocksLive}, (*checker).missesRestart},
 	{"limits.md, Failovers: the successor does not answer at once", []string{LocksLive}, (*checker).missesSuccessor},
@@ -140,6 +141,11 @@ func (*checker) hasUninformedRival(h *hold, at time.Time) bool {
 // has exited.
 func (*checker) hasLeftWithStrayLock(h *hold, _ time.Time) bool {
 	return h.hasLeft && h.isUninformed && h.hasLaggingSentinel
+}
+
+// hasStrayLockBriefly reports whether the holder has got its lock in the same way, and has stopped once its Sentinel knew better.
+func (*checker) hasStrayLockBriefly(h *hold, _ time.Time) bool {
+	return h.isUninformed && h.hasLaggingSentinel && h.ends.Sub(h.granted) <= helloPeriod+timeToStop
 }
 
 // rivalAt returns the rival that has got the key at an instant, or nil.
