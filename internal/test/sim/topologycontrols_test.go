@@ -49,6 +49,11 @@ var topologyControls = []control{
 		"if counts.HasExportedSince(",
 		"if false && counts.HasExportedSince(",
 	}}},
+	{name: "ASK is not followed", rule: LocksLive, episode: "cluster", from: 872, mutations: []mutation{{
+		clusterDir + "detour.go",
+		"|| d.redirections > maxRedirections:",
+		"|| to.IsAsk || d.redirections > maxRedirections:",
+	}}},
 	{name: "silent Sentinels are ignored", rule: OneHolder, episode: "sentinel", from: 125, mutations: []mutation{{
 		"internal/transport/internal/sentinel/conn.go",
 		"silence != nil {",
