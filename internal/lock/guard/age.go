@@ -89,11 +89,11 @@ func (n *Identity) HasChanged() bool { return n.Runs > 1 || n.promoted != (clock
 // HasOnlyMovedSlotsSince reports whether, since that run of a Cluster, shards have at most joined or left.
 func (n *Identity) HasOnlyMovedSlotsSince(run int32) bool { return run >= n.base }
 
-// HasServedFor reports whether the node is a successor that has been the primary for a whole TTL, so that new Lockers count its
-// votes. A holder meets it that late if its Sentinel or its proxy has not known of the failover.
-func (n *Identity) HasServedFor(ttl time.Duration, now clock.Instant) bool {
+// WasMetAfter reports whether the node is a successor that had been the primary for so long when we met it. After a TTL, new Lockers
+// count its votes. A holder comes that late if its Sentinel or its proxy has not known of the failover.
+func (n *Identity) WasMetAfter(d time.Duration) bool {
 	hasRecord := n.drawn != n.Booted
-	return n.Replaced && hasRecord && now.Ago(n.drawn) >= ttl
+	return n.Replaced && hasRecord && n.met.Since(n.drawn) >= d
 }
 
 // told returns the identity after a reply to INFO that was asked for at sent. The former run is

@@ -63,6 +63,9 @@ func (l *Lease) isGap(i int, token restoration) bool {
 }
 
 func (l *Lease) restorationOn(i int) restoration {
+	if l.on[i].rivaled && l.nodes.Guard.Identity(i).WasMetAfter(l.ttl) { // the promotion's date is read only after the first restore
+		return overtaken
+	}
 	found := l.on[i].found
 	// A harmless late restore of an earlier run must not hide that the token is missing now, while a declared run votes.
 	mayBeOutdated := found == late && l.nodes.Guard.Identity(i).IsDeclared()
@@ -110,7 +113,8 @@ func (t *Table) exposedAt(i int) clock.Instant {
 func (l *Lease) noteGap(i int, outcome wire.Outcome, needed clock.Instant) {
 	id := l.nodes.Guard.Identity(i)
 	isLate := id.RestoreBy.Over(needed)
-	votedAtOnce := id.Replaced && l.nodes.Guard.Brief || id.Contested || id.HasServedFor(l.ttl, needed)
+	votedAtOnce := id.Replaced && l.nodes.Guard.Brief || id.Contested
+	l.on[i].rivaled = l.on[i].rivaled || id.Replaced && outcome == wire.OtherToken
 	switch p := &l.on[i]; {
 	case outcome == wire.Done && p.found == late && id.IsDeclared():
 		// A late restore has stored the token, but its reply was lost, and with it the reply that showed the declaration.

@@ -21,6 +21,7 @@ type presence struct {
 	agreed  bool        // a release round has counted the node as a grant
 	defers  bool        // an owed release is held back; see [Lease.oweDeferred]
 	doubted bool        // its gap is among those on which a verdict is put off; see [Lease.checkKnownGaps]
+	rivaled bool        // a successor of the node's server has had another token
 	found   restoration // what a command has found on the node after a restart; never overdue
 	open    int32       // how many commands were sent and are not answered yet, not counting releases
 	run     int32       // the latest run of the node in which it had the token

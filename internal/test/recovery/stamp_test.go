@@ -194,9 +194,9 @@ func TestAHolderWhoseSentinelHasLaggedForATTLLosesItsLockToARivalOnTheSuccessor(
 		stray, rival := w.Hold(l, "job", ttl), w.Hold(recorder, "job", ttl)
 
 		s.Tell(s.Sentinels...)
-		time.Sleep(time.Second)
+		time.Sleep(10 * time.Millisecond) // the holder has found the rival's token, and not yet the date of the failover
 		require.NoError(t, rival.Release(t.Context()))
-		time.Sleep(time.Second)
-		require.ErrorIs(t, stray.Release(t.Context()), redlock.ErrLost)
+		time.Sleep(2 * time.Second)
+		require.ErrorIs(t, stray.Err(), redlock.ErrLost)
 	})
 }

@@ -145,7 +145,7 @@ func (*checker) hasLeftWithStrayLock(h *hold, _ time.Time) bool {
 
 // hasStrayLockBriefly reports whether the holder has got its lock in the same way, and has stopped once its Sentinel knew better.
 func (*checker) hasStrayLockBriefly(h *hold, _ time.Time) bool {
-	return h.isUninformed && h.hasLaggingSentinel && h.ends.Sub(h.granted) <= helloPeriod+timeToStop
+	return h.isUninformed && h.hasLaggingSentinel && h.ends.Sub(h.granted) <= helloPeriod+2*time.Second // its time for a restore
 }
 
 // rivalAt returns the rival that has got the key at an instant, or nil.
