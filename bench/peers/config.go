@@ -26,6 +26,7 @@ type config struct {
 	rtts        []time.Duration // with nodes at these distances; none: on loopback
 	paces       []time.Duration // with one caller that takes a lock at these intervals
 	shards      []int           // on Clusters of these sizes
+	tls         bool            // the libraries reach the nodes by TLS
 	waiting     bool            // the workload is waiting, not cycles
 	trials      bool            // faults, and who fails how often
 	maintenance bool            // routine events, and what they cost
@@ -126,6 +127,7 @@ func (c *config) flags(only, sections *string) *flag.FlagSet {
 	fs.BoolVar(&c.trials, "trials", false, "do the same faults to every library, and count who fails how often")
 	fs.BoolVar(&c.maintenance, "maintenance", false, "measure what stalls, restarts and failovers cost a busy service")
 	fs.BoolVar(&c.waiting, "waiting", false, "let lockers wait for the same key")
+	fs.BoolVar(&c.tls, "tls", false, "let the libraries use TLS; also with -shards")
 	const distances = "put the nodes at a distance: a list of `round trips`, such as 1ms,10ms,50ms"
 	fs.Func("rtt", distances, func(text string) (err error) {
 		c.rtts, err = parseDurations(text, "round trip", 100*time.Microsecond, time.Second)
@@ -167,6 +169,11 @@ func (c config) checkWorkload(given map[string]bool) error {
 	for _, name := range []string{"nodes", "every", "rtt", "waiting", "trials"} {
 		if given["shards"] && given[name] {
 			return fmt.Errorf("-%s: not with -shards", name)
+		}
+	}
+	for _, name := range []string{"every", "rtt", "waiting", "trials"} {
+		if c.tls && given[name] {
+			return fmt.Errorf("-%s: not with -tls", name)
 		}
 	}
 	for _, name := range []string{"callers", "rtt", "waiting", "trials"} {

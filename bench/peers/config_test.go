@@ -75,6 +75,7 @@ func TestBadFlagsAreNamed(t *testing.T) {
 
 		"-shards 3,1":           "at least 2",
 		"-shards 3 -nodes 3":    "not with -shards",
+		"-tls -waiting":         "not with -tls",
 		"-shards 3 -only floor": "-only",
 
 		"-every 0s":            "-every",

@@ -37,6 +37,9 @@ func (b *bench) printEnvironment(ctx context.Context) error {
 	if len(b.cfg.shards) > 0 {
 		setup = "one Cluster without replicas"
 	}
+	if b.cfg.tls {
+		setup += " with TLS"
+	}
 	b.out.list(fmt.Sprintf("nodes: %s (%s) on loopback, no persistence", setup, server))
 	b.out.list(b.explain()...)
 	given := mapped(b.contestants(), func(lib library) string { return lib.name + ": " + lib.given })

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -37,6 +38,9 @@ func openFloor(_ context.Context, urls []string, _ int) (session, error) {
 		conn, err := net.Dial("tcp", opts.Addr)
 		if err != nil {
 			return nil, errors.Join(err, s.close())
+		}
+		if opts.TLSConfig != nil {
+			conn = tls.Client(conn, opts.TLSConfig)
 		}
 		s.conns = append(s.conns, conn)
 		s.readers.Go(func() { s.read(conn) })

@@ -5,7 +5,8 @@
 // distance, and with -every one caller takes a lock only now and then. With -waiting several lockers want
 // the same key and wait for it. With -trials the nodes, the network and the process fail, and a table
 // shows who fails how often. With -maintenance a table shows what stalls, restarts and failovers cost a
-// busy service. With -shards redlock and redsync work on Clusters of several sizes.
+// busy service. With -shards redlock and redsync work on Clusters of several sizes. -tls adds TLS
+// to those, or to the plain workload.
 //
 // The speed of a machine drifts by more than the differences of interest. So the libraries take
 // turns within every round. Three numbers are shown for each quantity: the median of the rounds,
@@ -21,6 +22,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"testing"
 
 	"github.com/redis/go-redis/v9/logging"
 
@@ -58,15 +60,34 @@ func isChild() bool { return len(os.Args) > 1 && os.Args[1] == machineCommand }
 
 // run spawns the nodes, measures and prints. However it ends, the nodes are stopped before it returns.
 func run(ctx context.Context, cfg config, out io.Writer) (err error) {
+	if cfg.tls {
+		rigErr := redistest.Run(func(tb testing.TB) {
+			servers, urls := startTLS(tb, cfg.nodes)
+			err = runOn(ctx, cfg, out, servers, urls)
+		})
+		return errors.Join(err, rigErr)
+	}
 	servers, err := redistest.Start(cfg.nodes)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, redistest.StopAll(servers)) }()
+	return runOn(ctx, cfg, out, servers, redistest.URLs(servers))
+}
 
-	b := &bench{cfg: cfg, servers: servers, urls: redistest.URLs(servers)}
-	b.out = output{Writer: out}
-	if b.probes, err = newClients(b.urls, 1); err != nil {
+// startTLS returns URLs that verify no certificate, which would only cost time in a handshake.
+func startTLS(tb testing.TB, n int) (servers []*redistest.Server, urls []string) {
+	certificate := redistest.CertificateForTest(tb, "127.0.0.1")
+	for range n {
+		server, addr := redistest.TLSForTest(tb, certificate, "--tls-auth-clients", "no")
+		servers, urls = append(servers, server), append(urls, "rediss://"+addr+"?skip_verify=true")
+	}
+	return servers, urls
+}
+
+func runOn(ctx context.Context, cfg config, out io.Writer, servers []*redistest.Server, urls []string) (err error) {
+	b := &bench{cfg: cfg, servers: servers, urls: urls, out: output{Writer: out}}
+	if b.probes, err = newClients(redistest.URLs(servers), 1); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, closeClients(b.probes)) }()

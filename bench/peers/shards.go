@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"testing"
@@ -43,14 +44,14 @@ func explainShards(c config) []string {
 }
 
 func clusterLibraries() []library {
-	return []library{
-		{name: nameRedlock, open: openRedlock, given: "redlock.Open with the Cluster's URL and default options, TryAcquire"},
+	plain := library{name: nameRedlock, open: openRedlock, given: "redlock.Open with the Cluster's URL and default options, TryAcquire"}
+	return slices.Concat([]library{plain}, doLibraries(), []library{
 		{
 			name: nameRedsync, open: openRedsyncCluster,
 			given: "default options but the expiry, TryLockContext (one attempt); a ClusterClient with default options but PoolSize",
 		},
 		{name: nameRedsyncAuto, open: openRedsyncAuto(clusterClient), given: "as redsync, but with WithFailFast(true) and through " + autoGiven},
-	}
+	})
 }
 
 // runShards starts a Cluster of each size, one after the other, and prints a table for each.
@@ -58,7 +59,8 @@ func (b *bench) runShards(ctx context.Context) error {
 	for _, shards := range b.cfg.shards {
 		var err error
 		rigErr := redistest.Run(func(tb testing.TB) {
-			err = b.compareOn(ctx, redistest.ShardedClusterForTest(tb, shards))
+			cluster, url := b.startCluster(tb, shards)
+			err = b.compareOn(ctx, cluster, url)
 		})
 		if err := errors.Join(err, rigErr); err != nil {
 			return fmt.Errorf("%d shards: %w", shards, err)
@@ -67,14 +69,22 @@ func (b *bench) runShards(ctx context.Context) error {
 	return nil
 }
 
+func (b *bench) startCluster(tb testing.TB, shards int) (_ *redistest.Cluster, url string) {
+	if b.cfg.tls {
+		return redistest.TLSClusterForTest(tb, shards)
+	}
+	cluster := redistest.ShardedClusterForTest(tb, shards)
+	return cluster, cluster.URL()
+}
+
 // clusterBench is a bench whose only node is a Cluster. Its servers are the primaries, and the first one stalls.
 type clusterBench struct {
 	bench
 	tags []string // for each shard, a prefix that puts a key there
 }
 
-func (b *bench) compareOn(ctx context.Context, cluster *redistest.Cluster) (err error) {
-	c := &clusterBench{bench: bench{cfg: b.cfg, servers: cluster.Servers(), urls: []string{cluster.URL()}}}
+func (b *bench) compareOn(ctx context.Context, cluster *redistest.Cluster, url string) (err error) {
+	c := &clusterBench{bench: bench{cfg: b.cfg, servers: cluster.Servers(), urls: []string{url}}}
 	for i := range c.servers {
 		c.tags = append(c.tags, "{"+cluster.KeyOn(i, "shard")+"}")
 	}
@@ -109,6 +119,10 @@ func (c *clusterBench) addTurn(ctx context.Context, lib library, r *report) erro
 		values = append(values, float64(m.cycles)/m.length.Seconds(), m.cpu.per(m.cycles).servers)
 		failed += m.acquireFailed + m.releaseFailed
 		failure = errors.Join(failure, m.failure)
+	}
+	if lib.runs { // the other columns would be those of TryAcquire
+		r.add(lib.name, failure, append(values, math.NaN(), math.NaN(), float64(failed))...)
+		return nil
 	}
 	var healthy failures
 	longest, err := c.longestHealthy(ctx, lib, &healthy)

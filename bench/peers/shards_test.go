@@ -2,6 +2,7 @@ package main
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/redlock-go/redlock/internal/test/redistest"
@@ -21,5 +22,23 @@ func TestAllLibrariesAreMeasuredOnACluster(t *testing.T) {
 	}
 	if got := cellsOf(out, nameRedsync); got[3] != "0.0 kB/s" || got[4] != "0" {
 		t.Errorf("redsync receives nothing while it holds a lock, and has no failure: %q", got)
+	}
+}
+
+func TestLibrariesAreMeasuredWithTLS(t *testing.T) {
+	if !redistest.CanPause() {
+		t.Skip("servers cannot be paused on this system")
+	}
+	for setUp, names := range map[string][]string{
+		"-nodes 3":  {nameRedlock, nameRedsyncAuto, nameRedislock, nameRueidislock, nameFloor},
+		"-shards 2": {nameRedlock + "-do-fences", nameRedsync},
+	} {
+		out := outputOf(t, setUp+" -tls -callers 1 -d 100ms -rounds 1 -only "+strings.Join(names, ","))
+		mustContain(t, out, "with TLS")
+		for _, name := range names {
+			if got := cellsOf(out, name); len(got) == 0 || got[0] == "0" || got[len(got)-1] != "0" {
+				t.Errorf("%s: %s has no cycles, or has failed: %q", setUp, name, got)
+			}
+		}
 	}
 }

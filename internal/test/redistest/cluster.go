@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -56,6 +57,21 @@ func ClusterForTest(tb testing.TB) *Cluster {
 func ShardedClusterForTest(tb testing.TB, primaries int) *Cluster {
 	tb.Helper()
 	return startCluster(tb, nil, primaries, 0)
+}
+
+// TLSClusterForTest is ShardedClusterForTest with servers that also speak TLS. Its URL leads there, and verifies no certificate.
+func TLSClusterForTest(tb testing.TB, primaries int) (_ *Cluster, url string) {
+	tb.Helper()
+	certificate, args := CertificateForTest(tb, "127.0.0.1"), []string{"--tls-cluster", "yes", "--tls-auth-clients", "no"}
+	var members []*member
+	for range primaries {
+		server, addr := TLSForTest(tb, certificate, slices.Concat(clusterMode, args)...)
+		m := membersOf(tb, []*Server{server})[0]
+		_, m.port, _ = net.SplitHostPort(addr)
+		members = append(members, m)
+	}
+	c := formCluster(tb, nil, members, primaries)
+	return c, strings.Replace(c.URL(), "redis+", "rediss+", 1) + "&skip_verify=true"
 }
 
 // ReplicatedClusterForTest is ClusterForTest with a replica for each primary.
