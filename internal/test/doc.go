@@ -12,6 +12,7 @@
 //	world           the harness of api; it gets behind the API through package seam
 //	fakenode        nodes in memory with faults; luascript runs their scripts
 //	fakesite        such nodes as a Cluster or a Sentinel set
+//	fakesocket      the kernel's buffer and TLS for a connection in memory, so that a Locker lends it
 //	redistest       real servers, Sentinel sets and Clusters to start, secure, pause and kill
 //	resp, hook      the server's side of the protocol; a go-redis hook from a function
 //	dns, tempfile   a name server in memory; files that end with a test

@@ -19,7 +19,7 @@ func TestANoticeBetweenTwoCarriedCallsPausesOnceASecondAndBreaksNoConnection(t *
 	runLone(t, func(t *testing.T, c *loneCaller) {
 		waitAfterNotice := func() time.Duration {
 			c.borrow()
-			c.socket.Load().arrive(flushNotice)
+			c.arrive(flushNotice)
 			begin := time.Now()
 			k, err := c.TryAcquire(t.Context(), "orders", time.Minute)
 			require.NoError(t, err)
@@ -38,7 +38,7 @@ func TestANoticeBetweenTwoCarriedCallsPausesOnceASecondAndBreaksNoConnection(t *
 func TestStrayBytesBehindANoticeAreNeverTakenForAGrant(t *testing.T) {
 	runLone(t, func(t *testing.T, c *loneCaller) {
 		c.node.Store("orders", newToken("rival"), time.Minute)
-		c.socket.Load().arrive(flushNotice + "+OK\r\n")
+		c.arrive(flushNotice + "+OK\r\n")
 		_, err := c.TryAcquire(t.Context(), "orders", time.Minute)
 		require.ErrorIs(t, err, redlock.ErrHeld)
 		require.Equal(t, 2, c.node.Dials())
@@ -47,7 +47,7 @@ func TestStrayBytesBehindANoticeAreNeverTakenForAGrant(t *testing.T) {
 
 func TestACallWhoseDeadlineEndsInThePauseOfAFlushIsToldOfNoRestart(t *testing.T) {
 	runLone(t, func(t *testing.T, c *loneCaller) {
-		c.socket.Load().arrive(flushNotice)
+		c.arrive(flushNotice)
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
 		_, err := c.TryAcquire(ctx, "orders", time.Minute)

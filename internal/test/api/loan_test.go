@@ -6,11 +6,8 @@ import (
 	"context"
 	"io"
 	"net"
-	"os"
 	"strings"
-	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,120 +17,56 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/seam"
+	"github.com/redlock-go/redlock/internal/test/fakesocket"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
 // These tests are about a lone caller of one node, who writes its calls and reads their replies itself.
-
-// kernelSocket keeps what has arrived until it is read, and tells whether there is anything, as a socket of the kernel does.
-type kernelSocket struct {
-	net.Conn
-	failsWrites atomic.Bool
-	recalls     atomic.Int32 // how often a read deadline was set
-	news        chan struct{}
-
-	mu       sync.Mutex
-	inbox    []byte
-	failure  error
-	deadline time.Time
-}
-
-func (s *kernelSocket) change(f func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	f()
-	select {
-	case s.news <- struct{}{}:
-	default:
-	}
-}
-
-func (s *kernelSocket) arrive(bytes string) { s.change(func() { s.inbox = append(s.inbox, bytes...) }) }
-
-func (s *kernelSocket) receive() {
-	room := make([]byte, 1<<16)
-	for n, err := s.Conn.Read(room); err == nil; n, err = s.Conn.Read(room) {
-		s.arrive(string(room[:n]))
-	}
-	s.change(func() { s.failure = io.EOF })
-}
-
-func (s *kernelSocket) IsQuiet() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.inbox) == 0 && s.failure == nil
-}
-
-func (s *kernelSocket) Read(p []byte) (int, error) {
-	for {
-		s.mu.Lock()
-		n, failure, deadline := copy(p, s.inbox), s.failure, s.deadline
-		s.inbox = s.inbox[n:]
-		s.mu.Unlock()
-		var expired <-chan time.Time
-		switch {
-		case n > 0:
-			return n, nil
-		case failure != nil:
-			return 0, failure
-		case deadline.IsZero():
-		case time.Until(deadline) <= 0:
-			return 0, os.ErrDeadlineExceeded
-		default:
-			expired = time.After(time.Until(deadline))
-		}
-		select {
-		case <-s.news:
-		case <-expired:
-		}
-	}
-}
-
-func (s *kernelSocket) Write(p []byte) (int, error) {
-	if s.failsWrites.Load() {
-		return 0, syscall.EPIPE
-	}
-	return s.Conn.Write(p)
-}
-
-func (s *kernelSocket) SetReadDeadline(t time.Time) error {
-	s.recalls.Add(1)
-	s.change(func() { s.deadline = t })
-	return nil
-}
-
-func (s *kernelSocket) SetDeadline(t time.Time) error {
-	_ = s.SetReadDeadline(t)
-	return s.SetWriteDeadline(t)
-}
 
 // loneCaller is a Locker whose node can lend its connection. In runLone, it has just done so.
 type loneCaller struct {
 	*redlock.Locker
 	w      *world.World
 	node   *world.Node
-	socket atomic.Pointer[kernelSocket] // the first one
+	socket atomic.Pointer[fakesocket.Socket] // the first one
+	tunnel atomic.Pointer[fakesocket.Tunnel] // likewise, with TLS
 }
 
 func openLone(w *world.World, opts ...redlock.Option) *loneCaller {
+	return openLoneBy(w, false, opts...)
+}
+
+func openLoneBy(w *world.World, hasTLS bool, opts ...redlock.Option) *loneCaller {
 	c := &loneCaller{w: w, node: w.Nodes[0]}
 	c.Locker = w.OpenAt([]world.Endpoint{{Addr: c.node.Addr, Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := c.node.Dial(ctx, network, addr)
 		if err != nil {
 			return nil, err
 		}
-		s := &kernelSocket{Conn: conn, news: make(chan struct{}, 1)}
-		go s.receive()
+		if hasTLS {
+			tunnel := fakesocket.NewTunnel(conn)
+			c.tunnel.CompareAndSwap(nil, tunnel)
+			c.socket.CompareAndSwap(nil, tunnel.Socket)
+			return tunnel.Client, nil
+		}
+		s := fakesocket.New(conn)
 		c.socket.CompareAndSwap(nil, s)
 		return s, nil
 	}}}, opts...)
 	return c
 }
 
+// runLone runs the test without TLS, and with it.
 func runLone(t *testing.T, test func(t *testing.T, c *loneCaller)) {
 	t.Helper()
+	runLoneBy(t, false, test)
+	runLoneBy(t, true, test)
+}
+
+func runLoneBy(t *testing.T, hasTLS bool, test func(t *testing.T, c *loneCaller)) {
+	t.Helper()
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		c := openLone(w)
+		c := openLoneBy(w, hasTLS)
 		c.node.Delay(100 * time.Microsecond)
 		c.borrow()
 		test(t, c)
@@ -141,6 +74,17 @@ func runLone(t *testing.T, test func(t *testing.T, c *loneCaller)) {
 }
 
 func (c *loneCaller) carried() uint64 { return seam.LayersOf(c.Locker).Nodes.Node(0).Stats().Carried }
+
+// arrive puts bytes into the first socket, as if the server had sent them.
+func (c *loneCaller) arrive(bytes string) {
+	socket, tunnel := c.socket.Load(), c.tunnel.Load()
+	if tunnel == nil {
+		socket.Arrive(bytes)
+		return
+	}
+	_, _ = io.WriteString(tunnel.Server, bytes) // the Locker may have hung up
+	time.Sleep(time.Nanosecond)
+}
 
 func (c *loneCaller) cycle(key string) {
 	c.w.T.Helper()
@@ -252,7 +196,7 @@ func TestStrayBytesBetweenTwoCallsAreNeverTakenForAGrant(t *testing.T) {
 		for _, stray := range []string{"+OK\r\n", ":1\r\n", "+O"} {
 			runLone(t, func(t *testing.T, c *loneCaller) {
 				c.node.Store("orders", newToken("rival"), time.Minute)
-				c.socket.Load().arrive(stray)
+				c.arrive(stray)
 				_, err := c.TryAcquireAll(t.Context(), keys, time.Minute)
 				require.ErrorIs(t, err, redlock.ErrHeld, "%s after %q", name, stray)
 				require.Equal(t, 2, c.node.Dials())
@@ -307,7 +251,7 @@ func TestACarriedCallEndsWithItsContextItsTimeoutOrItsLocker(t *testing.T) {
 
 func TestAFailedWriteOfACarriedCallCostsOnlyItsConnection(t *testing.T) {
 	runLone(t, func(t *testing.T, c *loneCaller) {
-		c.socket.Load().failsWrites.Store(true)
+		c.socket.Load().FailsWrites.Store(true)
 		c.cycle("orders")
 		require.Equal(t, 2, c.node.Dials())
 	})
@@ -315,15 +259,14 @@ func TestAFailedWriteOfACarriedCallCostsOnlyItsConnection(t *testing.T) {
 
 func TestALoanThatEndsWithinAReplyCostsOnlyItsConnection(t *testing.T) {
 	runLone(t, func(t *testing.T, c *loneCaller) {
-		socket := c.socket.Load()
 		var isCut atomic.Bool
 		c.node.Store("orders", newToken("rival"), time.Minute)
 		c.node.Answer(func(_ *server.Peer, command string) bool {
 			if !strings.HasPrefix(command, "SET orders") || isCut.Swap(true) {
 				return false
 			}
-			socket.arrive("$-")
-			time.AfterFunc(30*time.Millisecond, func() { socket.arrive("1\r\n") })
+			c.arrive("$-")
+			time.AfterFunc(30*time.Millisecond, func() { c.arrive("1\r\n") })
 			return true
 		})
 		_, err := c.TryAcquire(t.Context(), "orders", time.Minute)
@@ -338,7 +281,7 @@ func TestTheRestOfAReplyThatACallerCouldNotReadIsNoGrant(t *testing.T) {
 			c.node.Store("orders", newToken("rival"), time.Minute)
 			c.node.Mute()
 			time.AfterFunc(time.Millisecond, func() {
-				c.socket.Load().arrive("?\r\n+OK\r\n")
+				c.arrive("?\r\n+OK\r\n")
 				time.AfterFunc(time.Millisecond, c.node.Resume)
 			})
 			_, err := c.TryAcquire(t.Context(), "orders", time.Minute)
@@ -350,9 +293,9 @@ func TestTheRestOfAReplyThatACallerCouldNotReadIsNoGrant(t *testing.T) {
 func TestAnIdleLockerLendsNoConnection(t *testing.T) {
 	runLone(t, func(t *testing.T, c *loneCaller) {
 		time.Sleep(time.Second)
-		before := c.socket.Load().recalls.Load()
+		before := c.socket.Load().Deadlines.Load()
 		time.Sleep(time.Minute)
-		require.Equal(t, before, c.socket.Load().recalls.Load())
+		require.Equal(t, before, c.socket.Load().Deadlines.Load())
 	})
 }
 
@@ -367,5 +310,63 @@ func TestASecondCallerDoesNotWaitForACarriedCall(t *testing.T) {
 		c.node.Resume()
 		first.Granted(t)
 		second.Granted(t)
+	})
+}
+
+// TLS reads all that the kernel has, but hands out one record at a time.
+func TestAStrayTLSRecordBetweenTwoCallsIsNeverTakenForAGrant(t *testing.T) {
+	for name, keys := range map[string][]string{"a carried call": {"orders"}, "a call of the worker": {"orders", "stock"}} {
+		for _, stray := range []string{"+OK\r\n", ":1\r\n"} {
+			runLoneBy(t, true, func(t *testing.T, c *loneCaller) {
+				c.node.Store("orders", newToken("rival"), time.Minute)
+				c.answerInOnePacket("SET first", "+OK\r\n", stray)
+				c.w.Hold(c.Locker, "first", time.Minute)
+				require.True(t, c.socket.Load().IsQuiet())
+				_, err := c.TryAcquireAll(t.Context(), keys, time.Minute)
+				require.ErrorIs(t, err, redlock.ErrHeld, "%s after %q", name, stray)
+			})
+		}
+	}
+}
+
+// answerInOnePacket answers a command with TLS records that arrive together.
+func (c *loneCaller) answerInOnePacket(prefix string, records ...string) {
+	c.node.Answer(func(_ *server.Peer, command string) bool {
+		isMeant := strings.HasPrefix(command, prefix)
+		if isMeant {
+			c.socket.Load().Gather(func() {
+				for _, record := range records {
+					c.arrive(record)
+				}
+			})
+		}
+		return isMeant
+	})
+}
+
+func TestANoticeOfAFlushThatTLSHasReadAheadEndsTheLock(t *testing.T) {
+	runLoneBy(t, true, func(t *testing.T, c *loneCaller) {
+		c.answerInOnePacket("SET first", "+OK\r\n", ">2\r\n$10\r\ninvalidate\r\n_\r\n") // and the node lacks the key
+		k := c.w.Hold(c.Locker, "first", time.Minute)
+		c.cycle("second")
+		time.Sleep(50 * time.Millisecond)
+		require.ErrorIs(t, k.Err(), redlock.ErrLost)
+		require.Equal(t, 1, c.node.Dials())
+	})
+}
+
+func TestARecallDuringTheLookIntoTLSLeavesNoCallerWaitingForAHungServer(t *testing.T) {
+	runLoneBy(t, true, func(t *testing.T, c *loneCaller) {
+		socket := c.socket.Load()
+		socket.OnTimeout.Store(new(func() {
+			socket.OnTimeout.Store(nil)
+			time.Sleep(20 * time.Millisecond) // longer than a loan
+		}))
+		c.node.Hang()
+		time.AfterFunc(time.Second, c.node.Resume)
+		_, err := c.TryAcquire(t.Context(), "orders", time.Minute)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		require.Nil(t, socket.OnTimeout.Load())
+		time.Sleep(time.Second)
 	})
 }

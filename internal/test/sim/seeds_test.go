@@ -101,8 +101,8 @@ func (s *seeds) run(t *testing.T, seed int) {
 	})
 	defer stuck.Stop()
 	synctest.Test(t, func(t *testing.T) {
-		if kind, ok := topology.SetUps[s.part]; ok {
-			s.judge(t, seed, s.runTopology(t, seed, kind))
+		if setUp, ok := topology.SetUps[s.part]; ok {
+			s.judge(t, seed, s.runTopology(t, seed, setUp))
 		} else {
 			s.judge(t, seed, Run(uint64(seed), s.settings))
 		}

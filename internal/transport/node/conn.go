@@ -34,6 +34,7 @@ type conn struct {
 	asking   atomic.Int32 // open questions for the identity
 	probing  atomic.Bool  // a probe has no answer yet
 	mayBlock atomic.Bool  // the worker is in a write whose deadline moves with each reply
+	recalled atomic.Bool  // the worker is waiting for the end of a loan
 
 	// These belong to the reader.
 	replies    *wire.Reader // of a socket

@@ -41,13 +41,19 @@ func (w *worker) carry(ctx context.Context, call *Call) (isDone bool) {
 	w.track(now)
 	s := c.state()
 	isRoutine := s.err == nil && s.open == 0 && !s.rewrites && !c.needsInfo([]*Call{call}, false, now)
-	if !isRoutine || w.hasMoved() || w.untilTracked(now) > 0 || w.holdsBack() || !c.isQuiet() || !w.takeOnlyCall() {
+	if !isRoutine || w.hasMoved() || w.untilTracked(now) > 0 || w.holdsBack() || !c.isQuiet() {
+		return false
+	}
+	if c.recalled.Load() || !w.takeOnlyCall() { // isQuiet may have cleared the deadline by which the worker recalls its loan
 		return false
 	}
 	c.prepare(w.calls, false, now)
 	c.out.addCalls(w.calls)
 	clear(w.calls)
 	c.flush(now)
+	if c.socket.IsInDoubt != nil && c.socket.IsInDoubt() { // only now, because the write raises the doubt
+		return false
+	}
 	if ctx.Done() != nil { // only now, while the server works
 		defer context.AfterFunc(ctx, w.rouse)()
 	}
@@ -73,7 +79,19 @@ func (w *worker) takeOnlyCall() bool {
 
 // isQuiet reports whether nothing has arrived that nobody has read. No reader watches the socket between two calls of a loan, and
 // stray bytes from that time would pass for the next reply, which could be a grant.
-func (c *conn) isQuiet() bool { return c.replies.IsEmpty() && c.socket.IsQuiet() }
+func (c *conn) isQuiet() bool {
+	return c.replies.IsEmpty() && c.socket.IsQuiet() && (!c.socket.HasTLS || c.isTLSEmpty())
+}
+
+// isTLSEmpty reports whether TLS has read no further record. If it has, c.replies keeps that, since it may tell of a flush.
+func (c *conn) isTLSEmpty() bool {
+	_ = c.socket.SetReadDeadline(longAgo)
+	err := c.replies.Await()
+	_ = c.socket.SetReadDeadline(time.Time{})
+	return handshake.IsLate(err)
+}
+
+var longAgo = time.Unix(1, 0)
 
 // restIfAlone is called by the reader after a batch. If the worker lends the connection, it returns true when that loan has ended.
 func (c *conn) restIfAlone() bool {
@@ -105,8 +123,10 @@ func (w *worker) lend(c *conn) {
 	case <-w.wake:
 	case <-w.Closing:
 	}
-	_ = c.socket.SetReadDeadline(time.Unix(1, 0))
+	c.recalled.Store(true)
+	_ = c.socket.SetReadDeadline(longAgo)
 	<-w.loan
+	c.recalled.Store(false)
 	c.isLent = false
 	for c.first() == nil && !c.isQuiet() && c.state().err == nil { // anything but a push ends the connection
 		_ = c.socket.SetReadDeadline(time.Now().Add(w.Pulse.Allow(pulse.Period)))

@@ -18,5 +18,5 @@
 // MinHold and clocks that drift are simulated only on plain servers, by package sim. Lockers here have URLs and the default guard.
 //
 // run.go has the course of a run, actors.go the processes, checker.go what is seen, and rules.go the verdicts. events.go draws the
-// events and has those of all set-ups, and cluster.go and sentinel.go have the others.
+// events and has those of all set-ups, and cluster.go and sentinel.go have the others. loans.go adds a lone caller and TLS.
 package topology

@@ -163,7 +163,7 @@ func (r *run) reset(d dice) {
 
 // cutOff parts one user from one server, or from all.
 func (r *run) cutOff(d dice) {
-	user, servers := pick(d, slices.Concat(services, jobs)...), []*fakesite.Server{r.pickServer(d)}
+	user, servers := pick(d, r.users...), []*fakesite.Server{r.pickServer(d)}
 	if d.chance(2) {
 		r.site.Locked(func() { servers = slices.Clone(r.site.Servers) })
 	}

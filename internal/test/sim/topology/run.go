@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -14,8 +15,17 @@ import (
 	"github.com/redlock-go/redlock/internal/test/fakesite"
 )
 
-// SetUps has the kinds of site, by the name of their part of the simulator.
-var SetUps = map[string]fakesite.Kind{"cluster": fakesite.Cluster, "sentinel": fakesite.SentinelSet, "servers": fakesite.Independent}
+// SetUp is a part of the simulator.
+type SetUp struct {
+	kind     fakesite.Kind
+	hasLoans bool // see loans.go
+}
+
+// SetUps has the parts by name.
+var SetUps = map[string]SetUp{
+	"cluster": {kind: fakesite.Cluster}, "sentinel": {kind: fakesite.SentinelSet}, "servers": {kind: fakesite.Independent},
+	"cluster-loans": {fakesite.Cluster, true}, "sentinel-loans": {fakesite.SentinelSet, true},
+}
 
 // Report takes what a run finds. Its functions are called by one goroutine at a time.
 type Report struct {
@@ -24,7 +34,8 @@ type Report struct {
 	Count       func(what string) // an event, an exception or a lost lock
 	HasCommands bool              // the log has every command
 
-	Grant func()
+	Grant   func()
+	Carried func(calls uint64) // by the callers of a Locker
 }
 
 // run is one seed.
@@ -34,6 +45,7 @@ type run struct {
 	options []redlock.Option // of all Lockers
 	ttl     time.Duration
 	keys    []string
+	users   []string // whom events may cut off
 	check   *checker
 
 	// detection is the cluster-node-timeout, or the Sentinels' down-after-milliseconds.
@@ -47,13 +59,17 @@ type run struct {
 }
 
 // Run plays a seed. Call it in a bubble of testing/synctest. All Lockers get the options.
-func Run(t testing.TB, seed uint64, kind fakesite.Kind, report Report, options ...redlock.Option) {
+func Run(t testing.TB, seed uint64, setUp SetUp, report Report, options ...redlock.Option) {
+	kind := setUp.kind
 	d := dice{rand.New(rand.NewPCG(seed, uint64(kind)))}
 	shards := map[fakesite.Kind]int{fakesite.Cluster: pick(d, 1, 2, 3, 3, 3), fakesite.SentinelSet: 1, fakesite.Independent: pick(d, 1, 3)}
 	r := &run{
 		t: t, site: fakesite.New(t, kind, shards[kind]), options: options, report: report, busy: make(map[any]bool),
-		stepped: make(chan struct{}),
-		ttl:     pick(d, 4*time.Second, 6*time.Second, 9*time.Second), detection: d.between(time.Second, 3*time.Second),
+		stepped: make(chan struct{}), users: slices.Concat(services, jobs),
+		ttl: pick(d, 4*time.Second, 6*time.Second, 9*time.Second), detection: d.between(time.Second, 3*time.Second),
+	}
+	if setUp.hasLoans {
+		r.allowLoans(d.split())
 	}
 	if report.HasCommands {
 		r.site.Trace = r.log
@@ -72,6 +88,9 @@ func Run(t testing.TB, seed uint64, kind fakesite.Kind, report Report, options .
 	processes := r.startServices(ctx, d.split(), &acting)
 	eventful, calm := context.WithCancel(ctx)
 	r.startJobs(eventful, d.split(), &acting)
+	if setUp.hasLoans {
+		r.startLoneCaller(eventful, d.split(), &acting)
+	}
 	acting.Go(func() { r.check.watch(ctx) })
 	time.Sleep(d.between(10*time.Millisecond, 3*time.Second))
 	r.playEvents(d.split())

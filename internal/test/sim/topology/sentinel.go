@@ -106,7 +106,7 @@ func (r *run) partition(d dice, primary *fakesite.Server) (heal func()) {
 	s.Locked(func() { beside.PartedSince, beside.DeafSince = time.Now(), time.Now() })
 	var unblocks []func()
 	var stranded []string
-	for _, user := range slices.Concat(services, jobs) {
+	for _, user := range r.users {
 		switch d.IntN(5) {
 		case 0, 1:
 			stranded = append(stranded, user)

@@ -3,6 +3,7 @@ package handshake
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"net"
 	"net/http/httptrace"
 	"sync/atomic"
@@ -28,7 +29,10 @@ type Socket struct {
 	Greeting Greeting
 	Login    Login
 	Origin   lookup.Origin
-	IsQuiet  func() bool // reports whether a Read would block; nil if the connection cannot tell
+
+	IsQuiet   func() bool // reports whether the kernel has nothing to read; nil if the connection cannot tell
+	HasTLS    bool        // so it may have read ahead, which IsQuiet does not see
+	IsInDoubt func() bool // reports whether the next Read will wait for Sentinels; nil without those
 
 	hasHungUp atomic.Bool
 }
@@ -100,7 +104,8 @@ func (d *Dialer) Dial(ctx context.Context, limit time.Duration) (*Socket, error)
 	if trace := httptrace.ContextClientTrace(ctx); trace != nil && trace.GotConn != nil { // the dialer may have ignored ctx
 		trace.GotConn(httptrace.GotConnInfo{Conn: socket})
 	}
-	s := &Socket{Conn: socket, Login: Login{rotated: d.Rotated}, Origin: originOf(socket), IsQuiet: quietTestOf(socket.conn)}
+	s := &Socket{Conn: socket, Login: Login{rotated: d.Rotated}, Origin: originOf(socket)}
+	s.unwrap(socket.conn)
 	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
 	err = d.logIn(ctx, s)
 	if !stop() { // the end of ctx has closed the connection, so err says nothing about the node
@@ -112,6 +117,20 @@ func (d *Dialer) Dial(ctx context.Context, limit time.Duration) (*Socket, error)
 	}
 	_ = socket.SetDeadline(time.Time{})
 	return s, nil
+}
+
+// unwrap looks behind the two wrappers that a loan can allow for. Any other may keep bytes to itself, or ignore deadlines.
+func (s *Socket) unwrap(conn net.Conn) {
+	if primary, ok := conn.(interface {
+		NetConn() net.Conn
+		IsInDoubt() bool
+	}); ok {
+		conn, s.IsInDoubt = primary.NetConn(), primary.IsInDoubt
+	}
+	if secure, ok := conn.(*tls.Conn); ok {
+		conn, s.HasTLS = secure.NetConn(), true
+	}
+	s.IsQuiet = quietTestOf(conn)
 }
 
 // logIn lends s to a temporary go-redis client, which logs in as d.Settings say, and sends the greeting through that client.

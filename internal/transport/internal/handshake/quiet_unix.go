@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// quietTestOf returns [Socket.IsQuiet], or nil for TLS or any other wrapper, which may keep bytes to itself or ignore deadlines.
+// quietTestOf returns [Socket.IsQuiet], or nil for a wrapper.
 func quietTestOf(conn net.Conn) func() bool {
 	switch conn := conn.(type) {
 	case interface{ IsQuiet() bool }: // a network in memory

@@ -88,6 +88,10 @@ func (c *primaryConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// IsInDoubt reports whether the next Read will wait for the Sentinels. It ignores deadlines at first, and if it fails, it drops
+// what it has read. So whoever gets that error must read no further.
+func (c *primaryConn) IsInDoubt() bool { return c.doubt.Load() != nil }
+
 // SetReadDeadline also limits the wait for the Sentinels, because the node's worker sets a deadline and waits for its reader to exit.
 func (c *primaryConn) SetReadDeadline(t time.Time) error {
 	c.deadline.Stop()
@@ -101,7 +105,7 @@ func (c *primaryConn) SetDeadline(t time.Time) error {
 	return cmp.Or(c.SetReadDeadline(t), c.SetWriteDeadline(t))
 }
 
-// NetConn lets the node reset the connection.
+// NetConn lets the node look at the socket, and reset it.
 func (c *primaryConn) NetConn() net.Conn { return c.Conn }
 
 func (c *primaryConn) Close() error {
