@@ -3,6 +3,7 @@ package redistest
 import (
 	"errors"
 	"fmt"
+	"os"
 	"runtime"
 	"slices"
 	"sync"
@@ -43,4 +44,11 @@ func (p *program) Skipf(format string, args ...any)  { p.Fatalf(format, args...)
 func (p *program) Fatal(args ...any) {
 	p.Error(args...)
 	runtime.Goexit()
+}
+
+func (p *program) TempDir() string {
+	dir, err := os.MkdirTemp("", "redistest-")
+	must(p, err)
+	p.Cleanup(func() { must(p, os.RemoveAll(dir)) })
+	return dir
 }
