@@ -127,7 +127,7 @@ func (s *Socket) unwrap(conn net.Conn) {
 	}); ok {
 		conn, s.IsInDoubt = primary.NetConn(), primary.IsInDoubt
 	}
-	if secure, ok := conn.(*tls.Conn); ok {
+	if secure, ok := conn.(*tls.Conn); ok && secure != nil { // a dialer may have dropped its error
 		conn, s.HasTLS = secure.NetConn(), true
 	}
 	s.IsQuiet = quietTestOf(conn)

@@ -2,6 +2,7 @@ package handshake
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -103,4 +104,12 @@ func TestOnlyATrustedServerMayAnswerINFOWithAnUnknownError(t *testing.T) {
 			require.Equal(t, test.connects, err == nil, "%+v: %v", test, err)
 		})
 	}
+}
+
+func TestADialerThatHasDroppedTheErrorOfTLSCostsOnlyItsDial(t *testing.T) {
+	withServer(t, func(t *testing.T, _ *fakenode.Node, d *Dialer) {
+		d.Settings.Dialer = func(context.Context, string, string) (net.Conn, error) { return (*tls.Conn)(nil), nil }
+		_, err := d.Dial(t.Context(), time.Second)
+		require.Error(t, err)
+	})
 }
