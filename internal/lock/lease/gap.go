@@ -63,7 +63,8 @@ func (l *Lease) isGap(i int, token restoration) bool {
 }
 
 func (l *Lease) restorationOn(i int) restoration {
-	if l.on[i].rivaled && l.nodes.Guard.Identity(i).WasMetAfter(l.ttl) { // the promotion's date is read only after the first restore
+	// The promotion's date is read only after the first restore, and the rival may be gone by then.
+	if id := l.nodes.Guard.Identity(i); l.on[i].rivaled == id.Runs && id.WasMetAfter(l.ttl) {
 		return overtaken
 	}
 	found := l.on[i].found
@@ -114,7 +115,9 @@ func (l *Lease) noteGap(i int, outcome wire.Outcome, needed clock.Instant) {
 	id := l.nodes.Guard.Identity(i)
 	isLate := id.RestoreBy.Over(needed)
 	votedAtOnce := id.Replaced && l.nodes.Guard.Brief || id.Contested
-	l.on[i].rivaled = l.on[i].rivaled || id.Replaced && outcome == wire.OtherToken
+	if id.Replaced && outcome == wire.OtherToken {
+		l.on[i].rivaled = id.Runs
+	}
 	switch p := &l.on[i]; {
 	case outcome == wire.Done && p.found == late && id.IsDeclared():
 		// A late restore has stored the token, but its reply was lost, and with it the reply that showed the declaration.
@@ -199,6 +202,9 @@ func (l *Lease) forgetGaps() {
 	l.doubted = 0
 	for i := range l.on {
 		l.on[i].found = inTime
+		if l.nodes.Guard.Identity(i).Unrecorded == nil { // or the verdict on a rival is still open
+			l.on[i].rivaled = 0
+		}
 	}
 }
 

@@ -21,11 +21,11 @@ type presence struct {
 	agreed  bool        // a release round has counted the node as a grant
 	defers  bool        // an owed release is held back; see [Lease.oweDeferred]
 	doubted bool        // its gap is among those on which a verdict is put off; see [Lease.checkKnownGaps]
-	rivaled bool        // a successor of the node's server has had another token
 	found   restoration // what a command has found on the node after a restart; never overdue
 	open    int32       // how many commands were sent and are not answered yet, not counting releases
 	run     int32       // the latest run of the node in which it had the token
 	missed  int32       // the latest run of the node on which a restore has failed
+	rivaled int32       // the run in which a successor of the node's server has had another token
 
 	set time.Duration // the time from the start of the lease until the key's present TTL was sent
 	ttl time.Duration // the key's present TTL; 0 if it is not known

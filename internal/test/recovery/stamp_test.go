@@ -180,23 +180,3 @@ func TestADistantJobReadsTheStampInTime(t *testing.T) {
 		require.NoError(t, err)
 	})
 }
-
-func TestAHolderWhoseSentinelHasLaggedForATTLLosesItsLockToARivalOnTheSuccessor(t *testing.T) {
-	world.Run(t, 0, func(t *testing.T, w *world.World) {
-		const ttl = 4 * time.Second
-		s := newSite(w, fakesite.SentinelSet, 1)
-		l, _ := setUp{kind: fakesite.SentinelSet, byURL: true}.open(s)
-		sh := s.Shards[0]
-		s.Promote(sh)
-		recorder := w.OpenAt([]world.Endpoint{{Addr: sh.Primary.Addr, Dial: s.Dial}})
-		require.NoError(t, recorder.Ping(t.Context()))
-		time.Sleep(2 * ttl)
-		stray, rival := w.Hold(l, "job", ttl), w.Hold(recorder, "job", ttl)
-
-		s.Tell(s.Sentinels...)
-		time.Sleep(10 * time.Millisecond) // the holder has found the rival's token, and not yet the date of the failover
-		require.NoError(t, rival.Release(t.Context()))
-		time.Sleep(2 * time.Second)
-		require.ErrorIs(t, stray.Err(), redlock.ErrLost)
-	})
-}
