@@ -63,8 +63,7 @@ func (l *Lease) isGap(i int, token restoration) bool {
 }
 
 func (l *Lease) restorationOn(i int) restoration {
-	// The promotion's date is read only after the first restore, and the rival may be gone by then.
-	if id := l.nodes.Guard.Identity(i); l.on[i].rivaled == id.Runs && id.WasMetAfter(l.ttl) {
+	if l.hasHadRival(i) {
 		return overtaken
 	}
 	found := l.on[i].found
@@ -78,6 +77,13 @@ func (l *Lease) restorationOn(i int) restoration {
 		return overdue
 	}
 	return found
+}
+
+// hasHadRival reports whether node i is a successor that has had another token when rivals could vote there. That takes the
+// promotion's date, which is read only after the first restore. The rival may be gone by then.
+func (l *Lease) hasHadRival(i int) bool {
+	id := l.nodes.Guard.Identity(i)
+	return l.on[i].rivaled == id.Runs && id.WasMetAfter(l.ttl)
 }
 
 // noteIntact reports whether node i is a Cluster on which the lock needs no restore. If so, it records that the node's present
@@ -168,9 +174,11 @@ func (l *Lease) checkKnownGaps() {
 func (l *Lease) checkGaps() (isSound bool) {
 	gaps, sound := 0, 0
 	for i, p := range l.on {
+		id := l.nodes.Guard.Identity(i)
+		awaitsDate := p.rivaled == id.Runs && id.Unrecorded != nil // see hasHadRival
 		if l.hasGapOn(i) {
 			gaps++
-		} else if p.token == present && !l.forgot(i) {
+		} else if p.token == present && !l.forgot(i) && !awaitsDate {
 			sound++
 		}
 	}
@@ -201,10 +209,7 @@ func (l *Lease) whyGap() string {
 func (l *Lease) forgetGaps() {
 	l.doubted = 0
 	for i := range l.on {
-		l.on[i].found = inTime
-		if l.nodes.Guard.Identity(i).Unrecorded == nil { // or the verdict on a rival is still open
-			l.on[i].rivaled = 0
-		}
+		l.on[i].found, l.on[i].rivaled = inTime, 0
 	}
 }
 

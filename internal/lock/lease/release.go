@@ -307,7 +307,7 @@ func (d *deletion) confirms(i int, outcome wire.Outcome) bool {
 	case p.lacked:
 		return false
 	case outcome == wire.Done:
-		return !l.isGap(i, p.found)
+		return !l.isGap(i, p.found) && !l.hasHadRival(i)
 	case l.adopted:
 		return p.agreed
 	case l.hasGapOn(i):

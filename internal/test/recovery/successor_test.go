@@ -13,7 +13,8 @@ import (
 
 // These tests are about a holder that finds another token on the successor of its server.
 
-func TestAHolderWhoseSentinelHasLaggedForATTLLosesItsLockToARivalOnTheSuccessor(t *testing.T) {
+// afterMeetingARival runs test when a holder whose Sentinels have lagged for a TTL has met a rival on the successor, who is gone.
+func afterMeetingARival(t *testing.T, test func(t *testing.T, stray *redlock.Lock)) {
 	world.Run(t, 0, func(t *testing.T, w *world.World) {
 		const ttl = 4 * time.Second
 		s := newSite(w, fakesite.SentinelSet, 1)
@@ -28,8 +29,18 @@ func TestAHolderWhoseSentinelHasLaggedForATTLLosesItsLockToARivalOnTheSuccessor(
 		s.Tell(s.Sentinels...)
 		time.Sleep(10 * time.Millisecond) // the holder has found the rival's token, and not yet the date of the failover
 		require.NoError(t, rival.Release(t.Context()))
+		test(t, stray)
+	})
+}
+
+func TestAHolderWhoseSentinelHasLaggedForATTLLosesItsLockToARivalOnTheSuccessor(t *testing.T) {
+	afterMeetingARival(t, func(t *testing.T, stray *redlock.Lock) {
 		time.Sleep(2 * time.Second)
 		require.ErrorIs(t, stray.Err(), redlock.ErrLost)
+	})
+	afterMeetingARival(t, func(t *testing.T, stray *redlock.Lock) {
+		time.Sleep(time.Second)
+		require.ErrorIs(t, stray.Release(t.Context()), redlock.ErrLost)
 	})
 }
 

@@ -105,9 +105,10 @@ func (d *Dialer) Dial(ctx context.Context, limit time.Duration) (*Socket, error)
 		trace.GotConn(httptrace.GotConnInfo{Conn: socket})
 	}
 	s := &Socket{Conn: socket, Login: Login{rotated: d.Rotated}, Origin: originOf(socket)}
-	s.unwrap(socket.conn)
 	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
-	err = d.logIn(ctx, s)
+	if err = s.unwrap(socket.conn); err == nil {
+		err = d.logIn(ctx, s)
+	}
 	if !stop() { // the end of ctx has closed the connection, so err says nothing about the node
 		err = context.DeadlineExceeded
 	}
@@ -120,17 +121,19 @@ func (d *Dialer) Dial(ctx context.Context, limit time.Duration) (*Socket, error)
 }
 
 // unwrap looks behind the two wrappers that a loan can allow for. Any other may keep bytes to itself, or ignore deadlines.
-func (s *Socket) unwrap(conn net.Conn) {
+func (s *Socket) unwrap(conn net.Conn) (err error) {
+	defer pipeline.Rescue("the connection", &err) // a dialer that has dropped its error returns a nil pointer
 	if primary, ok := conn.(interface {
 		NetConn() net.Conn
 		IsInDoubt() bool
 	}); ok {
 		conn, s.IsInDoubt = primary.NetConn(), primary.IsInDoubt
 	}
-	if secure, ok := conn.(*tls.Conn); ok && secure != nil { // a dialer may have dropped its error
+	if secure, ok := conn.(*tls.Conn); ok {
 		conn, s.HasTLS = secure.NetConn(), true
 	}
 	s.IsQuiet = quietTestOf(conn)
+	return nil
 }
 
 // logIn lends s to a temporary go-redis client, which logs in as d.Settings say, and sends the greeting through that client.

@@ -106,10 +106,12 @@ func TestOnlyATrustedServerMayAnswerINFOWithAnUnknownError(t *testing.T) {
 	}
 }
 
-func TestADialerThatHasDroppedTheErrorOfTLSCostsOnlyItsDial(t *testing.T) {
+func TestADialerThatHasDroppedItsErrorCostsOnlyItsDial(t *testing.T) {
 	withServer(t, func(t *testing.T, _ *fakenode.Node, d *Dialer) {
-		d.Settings.Dialer = func(context.Context, string, string) (net.Conn, error) { return (*tls.Conn)(nil), nil }
-		_, err := d.Dial(t.Context(), time.Second)
-		require.Error(t, err)
+		for _, conn := range []net.Conn{(*tls.Conn)(nil), (*net.TCPConn)(nil), (*net.UnixConn)(nil)} {
+			d.Settings.Dialer = func(context.Context, string, string) (net.Conn, error) { return conn, nil }
+			_, err := d.Dial(t.Context(), time.Second)
+			require.Error(t, err)
+		}
 	})
 }
